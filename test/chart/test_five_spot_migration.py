@@ -145,7 +145,6 @@ def migration_findings(world):
     return [entry for entry in json.loads(output) if entry["status"] == "FAIL" or entry["check"] == "Migration"]
 
 
-@pytest.mark.requirement("SCHEDULE-84", "SCHEDULE-85")
 @pytest.mark.parametrize("stored_version", ["v1beta1", "v1alpha1"])
 def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
     with HelmCluster(tmp_path) as world:

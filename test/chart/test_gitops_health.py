@@ -17,7 +17,7 @@ from homelab_api.crd import DEFINITIONS
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.slot.freeze import Freeze
 
-pytestmark = [pytest.mark.chart, pytest.mark.timeout(300), pytest.mark.requirement("CLAIM-240", "SCHEDULE-38")]
+pytestmark = [pytest.mark.chart, pytest.mark.timeout(300)]
 
 ALWAYS = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}
 

@@ -208,7 +208,6 @@ def ipmi(secret):
     return {"ipmi": {"address": "192.0.2.10", "secretName": secret}}
 
 
-@pytest.mark.requirement("SEC-1")
 def test_a_release_with_hardened_values_and_another_name_restricts_slots_and_passes_doctor(helm, world):
     hardened = yaml.safe_load(code_blocks("security/hardening.md", "yaml")[0])
     values = hardened | world.values() | {"fullnameOverride": "switch", "serviceAccount": {"name": MANAGER}}

@@ -190,7 +190,6 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
     assert ("RoleBinding", "attic", f"{MANAGER}-pools") in manifests
 
 
-@pytest.mark.requirement("SEC-609")
 def test_permissions_and_policies_follow_the_values(render):
     flags = "--allowed-service-account=power-*,--allowed-secret,*-ipmi,--allowed-secret=*-ssh"
     values = ["certManager.enabled=true", "clusterAPI.enabled=true", "clusterAPI.namespaces={lab}", "dryRun=true"]
@@ -210,7 +209,6 @@ def test_permissions_and_policies_follow_the_values(render):
     assert "validatingwebhookconfigurations" not in str(manifests["ClusterRole", None, MANAGER])
 
 
-@pytest.mark.requirement("WORKLOAD-10")
 def test_kubeconfig_secrets_can_be_read_only_as_the_values_allow(render):
     role, enabled = ("ClusterRole", None, f"{MANAGER}-kubeconfigs"), "clusterAPI.enabled=true"
     assert role not in objects(*render(enabled))
@@ -233,7 +231,6 @@ def pod_specs(texts):
     return {body["metadata"]["name"]: body["spec"]["template"]["spec"] for body in workloads}
 
 
-@pytest.mark.requirement("SEC-2")
 def test_all_pods_are_unprivileged_and_only_the_agent_uses_the_host(render):
     pods = pod_specs(render(*(value for value in ALL_OPTION_VALUES if "olderKernels" not in value)))
     assert {MANAGER, AUTOSCALER, "reclaim-agent"} < pods.keys()
@@ -246,13 +243,11 @@ def test_all_pods_are_unprivileged_and_only_the_agent_uses_the_host(render):
         assert bool(re.search(r'"host(Network|PID|IPC|Path|Port)"', json.dumps(pod))) == (name == "reclaim-agent")
 
 
-@pytest.mark.requirement("SEC-2")
 def test_no_namespace_allows_privileged_pods_by_default(render):
     namespaces = [body for body in objects(*render()).values() if body["kind"] == "Namespace"]
     assert {body["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] for body in namespaces} == {"restricted"}
 
 
-@pytest.mark.requirement("SEC-3")
 def test_hardening_guide_lists_every_container_port(render):
     containers = [entry for pod in pod_specs(render(*ALL_OPTION_VALUES)).values() for entry in pod["containers"]]
     ports = {str(port["containerPort"]) for container in containers for port in container.get("ports", [])}
@@ -326,7 +321,6 @@ def test_invalid_values_are_rejected_with_specific_error(helm, render, values, e
         render(values)
 
 
-@pytest.mark.requirement("SEC-1")
 def test_hardened_values_select_the_bundled_autoscaler(helm):
     values = yaml.safe_load(code_blocks("security/hardening.md", "yaml")[0])
     values["clusterAutoscaler"] |= {"enabled": True, "kubernetesMinor": 35}
@@ -341,7 +335,6 @@ def test_hardened_values_select_the_bundled_autoscaler(helm):
     assert pod["spec"]["nodeSelector"] == values["nodeSelector"]
 
 
-@pytest.mark.requirement("SEC-801")
 def test_ups_servers_become_flags_and_their_secrets_are_mounted(render):
     servers = ("[0].address=a", "[1].address=b:1", "[1].secretName=nut", "[2].address=c:2", "[2].secretName=nut")
     rendered = objects(*render(*(f"ups.servers{value}" for value in servers)))
@@ -382,7 +375,6 @@ def test_reverse_proxies_are_told_to_use_tls_and_which_ca_to_trust():
     assert validation["caCertificateRefs"][0]["name"] == "ca"
 
 
-@pytest.mark.requirement("SEC-904")
 @pytest.mark.parametrize("all_namespaces", [False, True])
 @pytest.mark.parametrize(
     ("disabled", "switches", "writable"),

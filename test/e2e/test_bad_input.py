@@ -69,7 +69,6 @@ def test_manager_without_crds_exits_with_install_command(bare_sandbox):
     assert "homelab-autoscaler manifests crds | kubectl apply" in done.stderr
 
 
-@pytest.mark.requirement("SEC-12")
 def test_sandbox_listens_only_on_localhost(bare_sandbox):
     port = bare_sandbox.place["server"].rpartition(":")[2]
     # A server that listens on all addresses would accept this connection.

@@ -9,7 +9,6 @@ import pytest
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
-@pytest.mark.requirement("SCHEDULE-21")
 def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)

@@ -24,7 +24,6 @@ def claimed(lab, wait_until):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("STATE-77")
 def test_kubectl_status_and_explain_show_state_and_reason(lab, claimed, wait_until):
     def its_events_are_written():
         reasons = {event["reason"] for event in lab.get("events") if event["involvedObject"]["name"] == claimed}
@@ -116,7 +115,6 @@ def test_slot_watch_shows_each_phase(lab, wait_until):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-138")
 def test_idle_operator_writes_nothing_for_five_minutes(lab, wait_until):
     """Five simulated minutes cover one periodic resync of a slot."""
     wait_until(lambda: set(lab.phases().values()) == {"off"} and not lab.get("nodeclaims"))

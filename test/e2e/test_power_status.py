@@ -98,7 +98,6 @@ def test_power_test_cleans_up_on_sigterm(bare_sandbox):
     assert all("deletionTimestamp" in claim["metadata"] for claim in lab.get("nodeclaims"))
 
 
-@pytest.mark.requirement("SEC-701")
 def test_password_that_a_device_echoes_is_shown_nowhere(bare_sandbox, tmp_path):
     """A Tasmota address that ends in /cm gets a 404 page with the query, which contains the password."""
     lab, port = bare_sandbox, free_port()

@@ -8,7 +8,6 @@ from fuzz_target import REGRESSIONS, Target, TimeLimitExceeded
 each_target = pytest.mark.parametrize("target", TARGETS, ids=lambda target: target.name)
 
 
-@pytest.mark.requirement("SEC-304")
 @each_target
 def test_seeds_and_regressions_pass(target):
     for data in target.short_inputs():

@@ -68,7 +68,6 @@ def test_every_file_comes_from_locked_dependency_or_git(archive, distributions):
     assert packaged == {name.removeprefix("api/") for name in tracked.split() if not name.endswith((".pyi", ".typed"))}
 
 
-@pytest.mark.requirement("SEC-6")
 def test_release_sbom_matches_installed_packages(archive, distributions, tmp_path):
     (tmp_path / archive.path.name).symlink_to(archive.path.resolve())
     release = [sys.executable, ROOT / "hack" / "release.py", "some:1", tmp_path, f"--archive={archive.path}"]
@@ -103,7 +102,6 @@ def test_default_command_is_manager(container):
     assert "kubeconfig" in done.stderr
 
 
-@pytest.mark.requirement("SEC-2")
 def test_runs_as_non_root_without_capabilities_on_read_only_filesystem(archive, container):
     status = dict(re.findall(r"(\w+):\s+(\w+)", container.python("print(open('/proc/self/status').read())")))
     assert status["Uid"] == status["Gid"] == "65532"

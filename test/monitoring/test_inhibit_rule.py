@@ -13,7 +13,7 @@ from runtime_helpers import eventually
 
 from kube_sandbox.net import free_port
 
-pytestmark = [pytest.mark.monitoring, pytest.mark.requirement("STORAGE-9")]
+pytestmark = pytest.mark.monitoring
 
 POWERED_OFF = ALERTS["PoweredOff"]["alert"]
 

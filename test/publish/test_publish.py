@@ -77,7 +77,6 @@ def signed(registry, tmp_path_factory):
     return publish(registry, folder, f"SIGN={folder / 'cosign.key'}")
 
 
-@pytest.mark.requirement("SEC-6")
 def test_printed_command_installs_the_pushed_image_without_a_key(registry, tmp_path):
     published = publish(f"{registry}/Unsigned", tmp_path)
 
@@ -96,7 +95,6 @@ def test_printed_command_installs_the_pushed_image_without_a_key(registry, tmp_p
     assert published.digests()["image-digest"] == digest
 
 
-@pytest.mark.requirement("SEC-6")
 @pytest.mark.parametrize("name", ["homelab-autoscaler", "charts/homelab-autoscaler", "charts/homelab-pools"])
 def test_signature_verifies_only_with_the_signing_key(signed, name):
     def verifies(key):
@@ -106,7 +104,6 @@ def test_signature_verifies_only_with_the_signing_key(signed, name):
     assert (verifies("cosign.pub"), verifies("other.pub")) == (True, False)
 
 
-@pytest.mark.requirement("SEC-6")
 def test_image_has_a_signed_sbom(signed):
     flags = [f"--key={signed.folder / 'cosign.pub'}", "--type=cyclonedx", *VERIFY_FLAGS]
     envelope = json.loads(run("cosign", "verify-attestation", *flags, signed.reference("homelab-autoscaler")).stdout)

@@ -19,7 +19,7 @@ from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import HttpClient
 from kube_sandbox.testing.envtest import real_api_server
 
-pytestmark = [pytest.mark.scheduler, pytest.mark.requirement("FIT-11")]
+pytestmark = pytest.mark.scheduler
 
 NODES = ("gpu", "nic", "plain")
 GPU, NIC = 'device.driver == "gpu.io"', "'nic.io' == device.driver"

@@ -28,7 +28,7 @@ from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import HttpClient
 from kube_sandbox.testing.envtest import real_api_server
 
-pytestmark = [pytest.mark.scheduler, pytest.mark.requirement("FIT-1", "FIT-2")]
+pytestmark = pytest.mark.scheduler
 
 FIRST = int(os.environ.get("FIT_FIRST", "0"))
 SEEDS = range(FIRST, FIRST + int(os.environ.get("FIT_CASES", "100")))

@@ -41,7 +41,6 @@ def annotations(entries):
     return {"metadata": {"annotations": entries}}
 
 
-@pytest.mark.requirement("SEC-411")
 def test_agent_token_can_only_request_the_reclaim_of_its_own_node(send):
     request = annotations({names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REASON: "x" * 1024})
     assert send("PATCH", OWN, request) == 200

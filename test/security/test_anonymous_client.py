@@ -95,7 +95,6 @@ def _long_webhook_timeout(cluster):
     cluster.plane.client.patch(path, {"webhooks": webhooks}, "application/strategic-merge-patch+json")
 
 
-@pytest.mark.requirement("SEC-201")
 @pytest.mark.usefixtures("_long_webhook_timeout", "operator")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
@@ -113,7 +112,6 @@ def test_invalid_object_is_denied_whatever_its_metadata(cluster, taken_node, fie
     assert (status, "denied the request" in text) == (403, True), text[:500]
 
 
-@pytest.mark.requirement("SEC-201", "SEC-203")
 @pytest.mark.usefixtures("operator")
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -130,7 +128,6 @@ def test_unreadable_stored_object_cannot_be_made_invalid_but_can_be_deleted(clus
     pool.until("the slot is gone", lambda: send_as_admin(cluster, "GET", path, {})[0] == 404)
 
 
-@pytest.mark.requirement("SEC-205")
 @pytest.mark.usefixtures("operator")
 def test_webhook_and_probes_reveal_no_names(cluster, pool, taken_node):
     slot = cluster.add_machine(pool, "guessed", boot_seconds=3600)
@@ -148,7 +145,6 @@ def test_webhook_and_probes_reveal_no_names(cluster, pool, taken_node):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-206")
 @pytest.mark.usefixtures("webhook_down")
 def test_webhook_with_client_ca_answers_only_the_api_server(cluster, taken_node, tmp_path):
     ca = tmp_path / "ca.crt"
@@ -174,7 +170,6 @@ def http2_floods():
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-202", "SEC-208")
 @pytest.mark.usefixtures("webhook_down")
 def test_floods_stay_within_the_memory_limit(cluster, tmp_path):
     def flood(port, data, context=None):

@@ -9,7 +9,7 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 
-pytestmark = [pytest.mark.security, pytest.mark.timeout(300), pytest.mark.requirement("SEC-209")]
+pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
 
 @pytest.fixture

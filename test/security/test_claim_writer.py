@@ -46,7 +46,6 @@ def stored(cluster):
     cluster.plane.client.delete(f"{CLAIMS}/stored")
 
 
-@pytest.mark.requirement("SEC-501")
 @pytest.mark.usefixtures("webhook_down")
 @pytest.mark.parametrize("word", NEEDS_FORCE)
 def test_overrides_need_the_force_verb(writer, admin, stored, word):
@@ -67,7 +66,6 @@ def test_overrides_need_the_force_verb(writer, admin, stored, word):
     writer.api.patch(f"{CLAIMS}/{stored}", {"metadata": {"annotations": {names.ANNOTATION_POOL_CLAIM: "any"}}})
 
 
-@pytest.mark.requirement("SEC-502", "CLAIM-212")
 @pytest.mark.usefixtures("webhook_down")
 def test_source_of_a_claim_cannot_be_forged(writer, admin):
     for user in (writer, admin):
@@ -78,14 +76,12 @@ def test_source_of_a_claim_cannot_be_forged(writer, admin):
         create_claim(writer.client, "forged", "no-slot", "DeleteNodes")
 
 
-@pytest.mark.requirement("SEC-502", "CLAIM-243")
 @pytest.mark.usefixtures("webhook_down")
 def test_writer_can_create_manual_claim_in_upstream_shape(writer):
     claim = writer.client.create_json(NodeClaim, homelab.claim(), POOLS_NAMESPACE, dry_run=True)
     assert claim.spec.request.call == "IncreaseSize"
 
 
-@pytest.mark.requirement("SEC-501")
 @pytest.mark.usefixtures("webhook_down")
 def test_permission_on_the_status_is_not_enough_to_forge_it(cluster, admin, stored):
     rule = {"apiGroups": [names.GROUP], "resources": ["nodeclaims", "nodeclaims/status"], "verbs": ["patch"]}
@@ -96,7 +92,6 @@ def test_permission_on_the_status_is_not_enough_to_forge_it(cluster, admin, stor
     admin.client.patch(NodeClaim, stored, POOLS_NAMESPACE, failed_boot, subresource="status")
 
 
-@pytest.mark.requirement("SEC-503")
 @pytest.mark.usefixtures("operator")
 def test_writer_powers_only_the_named_machine_and_waits_for_the_drain(cluster, pool, writer):
     slot, other = cluster.add_machine(pool, "claimed"), cluster.add_machine(pool, "not-claimed")

@@ -36,7 +36,6 @@ def create_schedule(pool, slot):
     pool.client.create_json(ScheduledMachine, {"metadata": {"name": slot}, "spec": spec}, pool.namespace)
 
 
-@pytest.mark.requirement("SEC-901")
 @pytest.mark.usefixtures("token", "operator")
 def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_path):
     pool.client.create_json(Group, {"metadata": {"name": "bridged"}, "spec": {}}, pool.namespace)
@@ -85,7 +84,6 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
     pool.client.delete(ScheduledMachine, desk, pool.namespace)
 
 
-@pytest.mark.requirement("SEC-904")
 @pytest.mark.usefixtures("webhook_down")
 def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
     namespace, slot = pool.namespace, "bridge-target"

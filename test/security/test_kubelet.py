@@ -44,7 +44,6 @@ def kubelet(cluster):
     cluster.client.delete(CoreNode, NODE)
 
 
-@pytest.mark.requirement("SEC-406")
 @pytest.mark.parametrize("subresource", ["", "status"])
 def test_kubelet_cannot_change_what_the_operator_trusts(kubelet, subresource):
     for metadata in FORBIDDEN:
@@ -54,7 +53,6 @@ def test_kubelet_cannot_change_what_the_operator_trusts(kubelet, subresource):
     kubelet.patch(CoreNode, NODE, None, MergePatch({"metadata": ordinary}), subresource=subresource)
 
 
-@pytest.mark.requirement("SEC-406")
 def test_kubelet_cannot_undo_the_operators_cordon_or_delete_its_node(kubelet):
     with pytest.raises(DeniedError):
         kubelet.patch(CoreNode, NODE, None, MergePatch({"spec": {"unschedulable": None}}))
@@ -62,7 +60,6 @@ def test_kubelet_cannot_undo_the_operators_cordon_or_delete_its_node(kubelet):
         kubelet.delete(CoreNode, NODE)
 
 
-@pytest.mark.requirement("SEC-406")
 def test_kubelet_can_register_with_a_marker_but_not_with_the_operators_records(cluster):
     newcomer = cluster.kubelet("newcomer").client
 
@@ -114,7 +111,6 @@ def test_kubelet_can_update_but_not_grow_a_node_that_is_above_the_limit(cluster)
         cluster.client.delete(CoreNode, "crowded")
 
 
-@pytest.mark.requirement("SEC-409")
 def test_kubelet_cannot_join_the_operators_services_with_a_mirror_pod(cluster, kubelet):
     owner = {"apiVersion": "v1", "kind": "Node", "name": NODE, "uid": cluster.client.get(CoreNode, NODE).uid}
     container = {"name": "c", "image": "local", "securityContext": RESTRICTED_SECURITY_CONTEXT}
@@ -135,7 +131,6 @@ def test_kubelet_cannot_join_the_operators_services_with_a_mirror_pod(cluster, k
             create_mirror_pod(labels)
 
 
-@pytest.mark.requirement("SEC-407", "SEC-408")
 @pytest.mark.usefixtures("operator")
 def test_kubelet_labels_neither_attract_the_operator_nor_keep_the_machine_on(cluster, pool):
     slot = cluster.add_machine(pool, "relabelled")

@@ -151,7 +151,6 @@ def configure(cluster, admin):
     cluster.wait_for_policies()
 
 
-@pytest.mark.requirement("SEC-601")
 def test_token_changes_only_the_ca_bundle_of_the_webhook(thief):
     path = f"{ADMISSION}/validatingwebhookconfigurations/{MANAGER}"
     assert outcome(thief, "PATCH", path, add("/webhooks/1/clientConfig/caBundle", "Y2E=")) == ACCEPTED
@@ -171,7 +170,6 @@ def test_token_changes_only_the_ca_bundle_of_the_webhook(thief):
     assert_all(FIELDS_POLICY, thief, "PATCH", path, attacks)
 
 
-@pytest.mark.requirement("SEC-602")
 def test_token_cannot_create_a_job_that_reaches_the_node_or_another_token(thief):
     assert_all(ACCEPTED, thief, "POST", jobs_path(), [job(), job(serviceAccountName="no-token-is-mounted")])
     attacks = [
@@ -195,14 +193,12 @@ def test_token_cannot_create_a_job_that_reaches_the_node_or_another_token(thief)
     assert_all(JOBS_POLICY, thief, "POST", jobs_path(), attacks)
 
 
-@pytest.mark.requirement("SEC-602")
 def test_token_cannot_start_the_privileged_job_of_another_user(thief, admin):
     admin.create(jobs_path(), job(hostPID=True))
     assert outcome(thief, "PATCH", f"{jobs_path()}/stolen", {"spec": {"suspend": False}}) == JOBS_POLICY
     admin.delete(f"{jobs_path()}/stolen", {"propagationPolicy": "Background"})
 
 
-@pytest.mark.requirement("SEC-602")
 def test_jobs_follow_the_allowed_service_accounts_and_secrets(thief, configure):
     configure(JOBS_POLICY, '["power-?", "a.b"]', '["*-ipmi"]')
     assert_all(ACCEPTED, thief, "POST", jobs_path(), [token_job("power-1"), token_job("a.b")])
@@ -210,7 +206,6 @@ def test_jobs_follow_the_allowed_service_accounts_and_secrets(thief, configure):
     assert_all(JOBS_POLICY, thief, "POST", jobs_path(), [token_job("power-12"), token_job("a-b"), other_secret])
 
 
-@pytest.mark.requirement("SEC-603")
 def test_all_namespaces_grants_jobs_only_in_prepared_namespaces(cluster, thief, admin):
     roles = all_namespaces_roles(InstallNamespaces())
     cluster.apply_objects(roles)
@@ -223,7 +218,6 @@ def test_all_namespaces_grants_jobs_only_in_prepared_namespaces(cluster, thief, 
         admin.delete(f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{roles[1]['metadata']['name']}")
 
 
-@pytest.mark.requirement("SEC-604")
 def test_token_cannot_obtain_other_secrets_or_tokens_of_its_namespace(thief):
     def secret(name, **fields):
         return {"metadata": {"name": name, "annotations": {"kubernetes.io/service-account.name": AUTOSCALER}}, **fields}
@@ -240,7 +234,6 @@ def test_token_cannot_obtain_other_secrets_or_tokens_of_its_namespace(thief):
     assert outcome(thief, "POST", leases, {"metadata": {"name": AUTOSCALER}}) == NAMES_POLICY
 
 
-@pytest.mark.requirement("SEC-604")
 def test_token_changes_only_the_leader_label_of_a_pod(thief):
     path = f"{OWN}/pods/{MANAGER_POD}"
     assert outcome(thief, "PATCH", path, {"metadata": {"labels": {names.LABEL_LEADER: "false"}}}) == ACCEPTED
@@ -253,7 +246,6 @@ def test_token_changes_only_the_leader_label_of_a_pod(thief):
     assert_all(FIELDS_POLICY, thief, "PATCH", path, attacks)
 
 
-@pytest.mark.requirement("SEC-604")
 def test_token_cannot_change_pools_or_the_events_of_others(thief, admin):
     path = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}/groups/pool"
     assert outcome(thief, "PATCH", path, {"metadata": {"annotations": {"a": "b"}}}) == ACCEPTED
@@ -280,7 +272,6 @@ WORKER_CHANGES = [
 ]
 
 
-@pytest.mark.requirement("SEC-605")
 def test_token_changes_only_some_fields_of_a_worker(thief):
     assert_all(ACCEPTED, thief, "PATCH", WORKER, WORKER_CHANGES)
     assert outcome(thief, "PATCH", f"{WORKER}/status", condition("Suspended")) == ACCEPTED
@@ -302,7 +293,6 @@ def test_token_changes_only_some_fields_of_a_worker(thief):
     assert_all(NODES_POLICY, thief, "PATCH", f"{WORKER}/status", [address, condition("Ready"), attacks[0]])
 
 
-@pytest.mark.requirement("SEC-605")
 def test_token_removes_only_recorded_labels_that_are_not_reserved(thief, admin):
     path = "/api/v1/nodes/token-recorded"
     longest = [f"{'a.' * 126}a/{number:063}" for number in range(128)]  # As many as a slot and its Group can list.
@@ -321,7 +311,6 @@ def test_token_removes_only_recorded_labels_that_are_not_reserved(thief, admin):
         admin.delete(path)
 
 
-@pytest.mark.requirement("SEC-604")
 @pytest.mark.parametrize("version", ["v1beta1", "v1alpha1"])
 def test_token_can_only_disable_a_schedule(thief, admin, version):
     collection = f"/apis/{fivespot.GROUP}/{version}/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
@@ -348,7 +337,6 @@ def test_node_with_many_taints_and_labels_can_still_be_drained(thief, admin):
         admin.delete("/api/v1/nodes/token-large")
 
 
-@pytest.mark.requirement("SEC-605")
 def test_token_only_removes_its_own_changes_from_a_control_plane_node(thief):
     removals = [remove("/spec/taints/0"), remove("/spec/taints/1")]
     attacks = [*WORKER_CHANGES, *removals, {"metadata": {"labels": {ROLE: None}}}]
@@ -360,7 +348,6 @@ def test_token_only_removes_its_own_changes_from_a_control_plane_node(thief):
     assert outcome(thief, "PATCH", DRAINED, uncordon) == ACCEPTED
 
 
-@pytest.mark.requirement("SEC-605")
 def test_token_clears_its_condition_on_a_node_that_has_become_protected(thief, admin):
     path = "/api/v1/nodes/token-promoted"
     admin.create("/api/v1/nodes", {"metadata": {"name": "token-promoted", "labels": {ROLE: ""}}})
@@ -372,7 +359,6 @@ def test_token_clears_its_condition_on_a_node_that_has_become_protected(thief, a
         admin.delete(path)
 
 
-@pytest.mark.requirement("SEC-605")
 def test_node_writes_follow_the_consent_and_the_name_patterns(thief, admin, configure):
     pods = {namespace: f"/api/v1/namespaces/{namespace}/pods" for namespace in ("default", "kube-public", UNLABELLED)}
     for namespace, node in (("default", "token-worker"), ("kube-public", "token-drained"), (UNLABELLED, "")):
@@ -387,7 +373,6 @@ def test_node_writes_follow_the_consent_and_the_name_patterns(thief, admin, conf
         admin.delete(f"{path}/token", {"gracePeriodSeconds": 0})
 
 
-@pytest.mark.requirement("SEC-606")
 def test_token_cannot_touch_machines_or_pods_in_a_dry_run(thief, configure):
     configure(DRY_RUN_POLICY, "true", field="matchConditions")
     own_pod = f"{OWN}/pods/{MANAGER_POD}"
@@ -398,7 +383,6 @@ def test_token_cannot_touch_machines_or_pods_in_a_dry_run(thief, configure):
     assert outcome(thief, "PATCH", own_pod, {"metadata": {"labels": {names.LABEL_LEADER: "false"}}}) == ACCEPTED
 
 
-@pytest.mark.requirement("SEC-607")
 @pytest.mark.usefixtures("thief")
 def test_autoscaler_token_changes_only_its_taints_and_its_status(cluster, admin):
     autoscaler = cluster.actor(f"system:serviceaccount:{OPERATOR_NAMESPACE}:{AUTOSCALER}")
@@ -418,7 +402,6 @@ def test_autoscaler_token_changes_only_its_taints_and_its_status(cluster, admin)
     assert outcome(autoscaler, "PUT", f"{OWN}/pods/{MANAGER_POD}/status", {}) == RBAC
 
 
-@pytest.mark.requirement("SEC-608")
 def test_token_writes_only_the_cluster_api_objects_of_schedules(cluster, thief, admin, configure):
     group = "infrastructure.cluster.x-k8s.io"
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}

@@ -26,7 +26,6 @@ def owner(cluster):
     return cluster.actor("owner", "homelab-autoscaler-owner")
 
 
-@pytest.mark.requirement("SEC-511", "CLAIM-215")
 @pytest.mark.usefixtures("webhook_down")
 def test_reclaiming_and_returning_need_the_reclaim_verb_for_that_machine(cluster, owner):
     only_own_desk = {**ON_RECLAIMS, "verbs": ["reclaim"], "resourceNames": ["own-desk"]}
@@ -46,7 +45,6 @@ def test_reclaiming_and_returning_need_the_reclaim_verb_for_that_machine(cluster
     user.api.delete(f"{RECLAIMS}/own-desk")
 
 
-@pytest.mark.requirement("SEC-511")
 @pytest.mark.usefixtures("webhook_down")
 @pytest.mark.parametrize("controller", ["generic-garbage-collector", "namespace-controller"])
 def test_kubernetes_can_still_delete_reclaims(cluster, owner, controller):
@@ -55,7 +53,6 @@ def test_kubernetes_can_still_delete_reclaims(cluster, owner, controller):
     user.api.delete(f"{RECLAIMS}/collected")
 
 
-@pytest.mark.requirement("SEC-512")
 @pytest.mark.usefixtures("webhook_down")
 def test_owner_cannot_forge_the_records_of_a_reclaim(owner):
     for key in (
@@ -100,7 +97,6 @@ WRITES_OF_ROLE = {
 }
 
 
-@pytest.mark.requirement("SEC-513")
 @pytest.mark.parametrize("role", WRITES_OF_ROLE)
 def test_role_reads_everything_and_writes_only_its_own_kinds(cluster, role):
     assert project_permissions(cluster.actor(f"has-{role}", role)) == READS | WRITES_OF_ROLE[role]

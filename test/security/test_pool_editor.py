@@ -37,7 +37,6 @@ def editor(cluster):
     return cluster.actor("pool-editor", "edit")
 
 
-@pytest.mark.requirement("SEC-531")
 @pytest.mark.usefixtures("webhook_down")
 @pytest.mark.parametrize("kind", FORGED_JOBS)
 def test_editor_cannot_create_a_power_job(editor, kind):
@@ -45,7 +44,6 @@ def test_editor_cannot_create_a_power_job(editor, kind):
         editor.client.create_json(Job, FORGED_JOBS[kind], POOLS_NAMESPACE)
 
 
-@pytest.mark.requirement("SEC-531")
 @pytest.mark.usefixtures("webhook_down")
 def test_editor_cannot_change_a_power_job_or_turn_a_job_into_one(cluster, editor):
     cluster.client.create_json(Job, job("real", labels={**SHUTDOWN, names.LABEL_NODE: "m"}), POOLS_NAMESPACE)
@@ -62,7 +60,6 @@ def test_editor_cannot_change_a_power_job_or_turn_a_job_into_one(cluster, editor
         editor.client.delete(Job, name, POOLS_NAMESPACE, propagation="Background")
 
 
-@pytest.mark.requirement("SEC-610")
 def test_editor_gains_nothing_while_wake_on_lan_is_being_enabled(cluster):
     """Helm and kubectl change the namespace's labels before they create the policies of the component."""
     namespace = "wake-enabling"
@@ -80,7 +77,6 @@ def test_editor_gains_nothing_while_wake_on_lan_is_being_enabled(cluster):
         assert tenant.request("POST", f"/api/v1/namespaces/{namespace}/pods", body=pod).status == 403
 
 
-@pytest.mark.requirement("SEC-532")
 def test_editor_reads_device_secrets_but_gains_nothing_outside_the_namespace(cluster, editor):
     assert editor.client.get(Secret, "bmc", POOLS_NAMESPACE).decode_entry("password")
     token = f"/api/v1/namespaces/{OPERATOR_NAMESPACE}/serviceaccounts/{MANAGER}/token"

@@ -48,7 +48,6 @@ def assert_cannot_be_forged(pool, slot, annotation):
         pool.client.patch(Node, slot, pool.namespace, MergePatch({"metadata": {"annotations": {annotation: "{}"}}}))
 
 
-@pytest.mark.requirement("SEC-804", "UPS-6", "UPS-9")
 @pytest.mark.parametrize("kills", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
 def test_power_cut_restores_a_claim_unless_a_claim_writer_discards_it(cluster, pool, kills):
     group = f"ups-{kills}".lower()
@@ -99,7 +98,6 @@ def test_power_cut_restores_a_claim_unless_a_claim_writer_discards_it(cluster, p
     assert (cluster.commands(kept), cluster.commands(discarded)) == (["on", "off", "on"], ["on", "off"])
 
 
-@pytest.mark.requirement("SEC-804", "MAINT-5", "MAINT-6")
 @pytest.mark.usefixtures("operator")
 def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, pool):
     (slot,) = add_pool(cluster, pool, "maintained", 1)

@@ -50,7 +50,6 @@ def owner(cluster):
     return cluster.actor("schedule-owner", "homelab-autoscaler-owner", rules=[WRITE])
 
 
-@pytest.mark.requirement("SEC-521")
 @pytest.mark.usefixtures("webhook_down")
 def test_kill_switch_needs_the_force_verb(writer, admin):
     with pytest.raises(ForbiddenError, match=r'spec\.killSwitch.*verb "force"'):
@@ -63,7 +62,6 @@ def test_kill_switch_needs_the_force_verb(writer, admin):
     writer.client.delete(ScheduledMachine, "killed", POOLS_NAMESPACE)
 
 
-@pytest.mark.requirement("SEC-522")
 @pytest.mark.usefixtures("webhook_down")
 def test_process_patterns_need_the_reclaim_verb(writer, owner, admin):
     denial = r'spec\.killIfCommands.*verb "reclaim"'
@@ -84,7 +82,6 @@ def test_process_patterns_need_the_reclaim_verb(writer, owner, admin):
     writer.client.delete(ScheduledMachine, "watched", POOLS_NAMESPACE)
 
 
-@pytest.mark.requirement("SEC-522")
 @pytest.mark.usefixtures("webhook_down")
 @pytest.mark.parametrize("backend", ["slot", "cluster-api"])
 def test_returning_a_machine_through_its_schedule_needs_the_reclaim_verb(cluster, writer, owner, backend):
@@ -115,7 +112,6 @@ def test_returning_a_machine_through_its_schedule_needs_the_reclaim_verb(cluster
         create(writer, name, annotations=metadata["annotations"])
 
 
-@pytest.mark.requirement("SEC-523")
 @pytest.mark.usefixtures("webhook_down")
 def test_cluster_api_schedule_needs_permission_to_create_its_objects(cluster, writer):
     def user(name, kinds):
@@ -147,7 +143,6 @@ def test_cluster_api_schedule_needs_permission_to_create_its_objects(cluster, wr
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-524")
 @pytest.mark.usefixtures("operator")
 def test_writer_schedules_a_machine_but_cannot_end_a_manual_reclaim(cluster, pool, writer):
     owner = cluster.actor("only-owner", "homelab-autoscaler-owner")

@@ -52,7 +52,6 @@ def slot_body(name, **spec):
     return {"metadata": {"name": name, "labels": {names.LABEL_GROUP: "pool"}}, "spec": spec}
 
 
-@pytest.mark.requirement("SEC-405")
 @pytest.mark.usefixtures("webhook_down")
 @pytest.mark.parametrize("entry", RULES_THAT_ALLOW)
 def test_policy_and_operator_reject_the_same_keys(cluster, pool, entry):
@@ -78,7 +77,6 @@ def test_policy_and_operator_reject_the_same_keys(cluster, pool, entry):
                 cluster.client.create_json(kind, body, pool.namespace, dry_run=True)
 
 
-@pytest.mark.requirement("SEC-401", "SEC-403", "SEC-405")
 @pytest.mark.usefixtures("operator")
 def test_slot_author_cannot_change_a_control_plane_node(cluster, pool, author):
     name = "authors-target"
@@ -106,7 +104,6 @@ def test_slot_author_cannot_change_a_control_plane_node(cluster, pool, author):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("NODEMETA-14")
 @pytest.mark.usefixtures("operator")
 def test_operators_token_can_apply_and_remove_the_keys_of_a_slot(cluster, pool, author):
     name, labels = "labelled", {"rack": "1", "node-role.kubernetes.io/worker": ""}
@@ -131,7 +128,6 @@ def test_operators_token_can_apply_and_remove_the_keys_of_a_slot(cluster, pool, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-710")
 @pytest.mark.usefixtures("operator")
 def test_transcript_needs_the_users_own_permission_to_read_logs(cluster, pool):
     body = slot_body("debugged")

@@ -77,7 +77,6 @@ def boot(cluster, pool, name):
     return slot, f"node-{slot}", claim
 
 
-@pytest.mark.requirement("SEC-101", "SEC-102")
 @pytest.mark.usefixtures("webhook_down")
 def test_operator_starts_and_drains_with_deep_claim_node_and_pods(cluster, pool):
     slot = cluster.add_machine(pool, "deep", on=True)
@@ -102,7 +101,6 @@ def test_operator_starts_and_drains_with_deep_claim_node_and_pods(cluster, pool)
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-102")
 @pytest.mark.usefixtures("operator")
 def test_reclaim_ejects_hostile_pods(cluster, pool):
     slot, node, _ = boot(cluster, pool, "ejected")
@@ -113,7 +111,6 @@ def test_reclaim_ejects_hostile_pods(cluster, pool):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-102")
 @pytest.mark.usefixtures("operator")
 def test_reclaim_ejects_pods_from_a_node_that_its_kubelet_made_unreadable(cluster, pool):
     slot, node, _ = boot(cluster, pool, "bloated")
@@ -130,7 +127,6 @@ def test_reclaim_ejects_pods_from_a_node_that_its_kubelet_made_unreadable(cluste
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-103", "SEC-104")
 @pytest.mark.usefixtures("operator")
 def test_unreadable_claim_is_reported_once_and_can_be_deleted(cluster, pool):
     slot, _, claim = boot(cluster, pool, "unreadable")
@@ -149,7 +145,6 @@ def test_unreadable_claim_is_reported_once_and_can_be_deleted(cluster, pool):
     cluster.plane.client.patch(path, {"metadata": {"finalizers": None}})
 
 
-@pytest.mark.requirement("SEC-103", "SEC-104")
 @pytest.mark.usefixtures("operator")
 def test_machine_stays_on_while_its_node_is_unreadable(cluster, pool):
     slot, node, claim = boot(cluster, pool, "unreadable-node")
@@ -172,7 +167,6 @@ def test_machine_stays_on_while_its_node_is_unreadable(cluster, pool):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-104", "SEC-109", "CLAIM-243")
 @pytest.mark.usefixtures("operator")
 def test_claim_that_lost_a_required_field_is_reported_and_can_be_deleted(cluster, pool):
     slot = cluster.add_machine(pool, "partial")

@@ -61,7 +61,6 @@ def attach_volume_and_name_invalid_claims(cluster, tenant, node):
     tenant.api.create(f"/api/v1/namespaces/{tenant.name}/pods", pod)
 
 
-@pytest.mark.requirement("SEC-541")
 @pytest.mark.usefixtures("operator")
 def test_reclaim_stops_every_pod_of_a_hostile_tenant(cluster, pool):
     slot, _ = start_machine(cluster, pool, "tenant-desk")
@@ -80,7 +79,6 @@ def test_reclaim_stops_every_pod_of_a_hostile_tenant(cluster, pool):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-542")
 @pytest.mark.usefixtures("operator")
 def test_tenant_cannot_keep_a_machine_on_if_its_pool_forces_the_drain(cluster, pool):
     group = {"metadata": {"name": "forcing"}, "spec": {"drain": {"timeout": "1s", "onTimeout": "Force"}}}
@@ -94,7 +92,6 @@ def test_tenant_cannot_keep_a_machine_on_if_its_pool_forces_the_drain(cluster, p
     cluster.client.delete(VolumeAttachment, node)
 
 
-@pytest.mark.requirement("SEC-543")
 def test_only_a_controller_of_all_namespaces_can_pause_the_operator_with_a_lease(cluster):
     tenant = cluster.tenant("lease-tenant")
     for other in OTHER_CONTROLLERS:

@@ -17,7 +17,6 @@ def create_group(client, name, /, **nut):
     return client.create_json(Group, {"metadata": {"name": name}, "spec": spec}, POOLS_NAMESPACE)
 
 
-@pytest.mark.requirement("SEC-803")
 def test_viewer_sees_the_ups_and_only_an_admin_resumes_it_while_it_is_unreachable(cluster, pool):
     viewer = cluster.actor("ups-viewer", "homelab-autoscaler-viewer", "homelab-autoscaler-operator")
     admin = cluster.actor("ups-admin", "homelab-autoscaler-admin")
@@ -41,7 +40,6 @@ def test_viewer_sees_the_ups_and_only_an_admin_resumes_it_while_it_is_unreachabl
     admin.client.delete(Group, "on-ups", POOLS_NAMESPACE)
 
 
-@pytest.mark.requirement("SEC-801")
 @pytest.mark.parametrize(
     ("field", "value"), [("name", "rack\nFSD rack"), ("name", "rack\n"), ("address", "a@b"), ("address", "a:65536")]
 )

@@ -13,7 +13,7 @@ from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
 from homelab_autoscaler.power.request import PowerAction
 
-pytestmark = [pytest.mark.security, pytest.mark.timeout(300), pytest.mark.requirement("SEC-610")]
+pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
 NAMESPACE = "wake-edit"
 PODS, JOBS = f"/api/v1/namespaces/{NAMESPACE}/pods", f"/apis/batch/v1/namespaces/{NAMESPACE}/jobs"

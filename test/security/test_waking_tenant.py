@@ -52,7 +52,6 @@ def test_tenant_wakes_a_machine_once_for_a_pod_that_cannot_use_it(cluster, pool)
         tenant.client.delete(Pod, name, tenant.name)
 
 
-@pytest.mark.requirement("IDLE-2", "IDLE-9")
 @pytest.mark.slow
 @pytest.mark.usefixtures("operator")
 def test_woken_machine_is_released_when_the_tenants_pdb_lets_its_pod_move(cluster, pool):

@@ -14,7 +14,7 @@ from homelab_autoscaler.runtime.client.patch import MergePatch, merge
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
 
-pytestmark = [pytest.mark.security, pytest.mark.timeout(300), pytest.mark.requirement("SEC-215")]
+pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
 INFRA = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}"
 SCHEDULES = f"/apis/{fivespot.GROUP}/v1beta1/namespaces/{POOLS_NAMESPACE}/scheduledmachines"

@@ -55,7 +55,6 @@ def access_objects(cluster):
     return cluster.kubectl("get", "serviceaccounts,rolebindings", "-A", "-o=name").stdout
 
 
-@pytest.mark.requirement("SEC-212", "SEC-213", "SEC-220")
 def test_phone_signs_in_with_one_tap_and_stays_signed_in_after_restarts(cluster, proxy, tmp_path):
     machine, sent = cluster.add_machine(cluster.pool(), "gpu"), []
     with launch_chromium() as chromium:
@@ -103,7 +102,6 @@ def test_phone_signs_in_with_one_tap_and_stays_signed_in_after_restarts(cluster,
             expect(page.get_by_role("alert")).to_contain_text("already used")
 
 
-@pytest.mark.requirement("SEC-221")
 def test_new_sign_in_shares_no_roles_with_an_earlier_one_or_another_service_account(cluster, proxy):
     for name in ("kid", "web-login-kid"):
         cluster.kubectl("create", "serviceaccount", name, "-n", OPERATOR_NAMESPACE)
@@ -125,7 +123,6 @@ def test_new_sign_in_shares_no_roles_with_an_earlier_one_or_another_service_acco
     assert access_objects(cluster) == before
 
 
-@pytest.mark.requirement("SEC-221")
 def test_user_cannot_grant_more_than_they_have_and_a_failure_changes_nothing(cluster):
     bind = {"apiGroups": ["rbac.authorization.k8s.io"], "resources": ["rolebindings"], "verbs": ["*"]}
     cluster.actor("parent", "edit", namespace=OPERATOR_NAMESPACE)
@@ -170,14 +167,12 @@ def test_commands_of_the_guide_use_the_installations_address_and_not_a_tenants(c
         cluster.kubectl("delete", "-f", f"{COMPONENTS}/{file}")
 
 
-@pytest.mark.requirement("SEC-221")
 def test_revoke_fails_if_it_finds_only_bindings(cluster):
     cluster.kubectl("create", "rolebinding", "elsewhere", "--clusterrole=view", "--serviceaccount=other:phone")
     cluster.kubectl("label", "rolebinding", "elsewhere", f"{names.LABEL_WEB_LOGIN}=elsewhere")
     assert web_login(cluster.kubeconfig, "elsewhere", "--revoke").exit_code == 1
 
 
-@pytest.mark.requirement("SEC-221")
 def test_access_to_several_namespaces_must_be_requested(cluster, monkeypatch):
     monkeypatch.setattr(Cluster, "namespaces", lambda _: ["default", POOLS_NAMESPACE])
     before = access_objects(cluster)

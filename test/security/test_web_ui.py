@@ -144,7 +144,6 @@ def act(site, browser, path, body=None):
     site.cluster.pool().until(f"{path} is accepted", is_accepted)
 
 
-@pytest.mark.requirement("SEC-211", "SEC-217")
 def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_name(site, request):
     pool, machine = site.cluster.pool(), site.add_machine("all", scheduled=True)
     admin = site.sign_in("ada", "admin", "owner")
@@ -175,7 +174,6 @@ def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_nam
     assert any("performed an action" in line and admin.username in line for line in site.cluster.log().splitlines())
 
 
-@pytest.mark.requirement("SEC-211")
 def test_users_cannot_exceed_their_roles(site):
     desk, other = site.add_machine("desk", scheduled=True), site.add_machine("other")
     viewer, operator = site.sign_in("vic", "viewer"), site.sign_in("otto", "operator")
@@ -222,7 +220,6 @@ def press(browser, kind, url):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-211")
 @pytest.mark.parametrize(
     ("state", "offered"),
     [
@@ -258,7 +255,6 @@ def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
             assert "<b>Done.</b>" in press(browser, *menu_entries(browser, new_machine())[action]), (role, action)
 
 
-@pytest.mark.requirement("SEC-211")
 def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
     machine, neighbour = site.add_machine("private"), site.sign_in("nina", "admin", namespace="cellar")
     with neighbour.open("/dashboard/stream") as stream:
@@ -275,7 +271,6 @@ def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
     act(site, neighbour, api("pools", "neighbour", "freeze", "cellar"), {"for": "1h"})
 
 
-@pytest.mark.requirement("SEC-219")
 def test_streams_need_a_role_and_are_limited_for_each_user(site):
     user_without_role = site.sign_in("no-role")
     greedy, viewer = site.sign_in("greedy", "viewer"), site.sign_in("vera", "viewer")
@@ -322,7 +317,6 @@ def open_signed_in(chromium, site, name, device):
         yield page
 
 
-@pytest.mark.requirement("SEC-212")
 @pytest.mark.parametrize("device", ["phone", "desktop"])
 def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromium, site, device):
     machine = site.add_machine(device)
@@ -385,7 +379,6 @@ def test_cookie_of_the_longest_token_passes_nginx(site):
     assert browser.page().status == 200
 
 
-@pytest.mark.requirement("SEC-214")
 @only_in("forward-auth")
 def test_forged_proxy_headers_are_rejected(site):
     machine, secret = site.add_machine("forged"), (SECRET_HEADER, PROXY_SECRET)
@@ -419,7 +412,6 @@ def test_forged_proxy_headers_are_rejected(site):
     )
 
 
-@pytest.mark.requirement("SEC-214")
 @only_in("forward-auth")
 def test_names_from_the_proxy_do_not_get_the_roles_of_cluster_users(site):
     subjects = ("--group=kubeadm:cluster-admins", "--user=kubernetes-admin", "--group=web:admins")
@@ -435,7 +427,6 @@ def test_web_login_explains_that_forward_auth_accepts_no_codes(cluster):
     assert "sign in at your proxy" in web_login(cluster.kubeconfig).text
 
 
-@pytest.mark.requirement("SEC-215")
 def test_operator_gets_only_ten_minute_tokens_of_the_shared_service_account(cluster):
     operator = cluster.plane.api(MANAGER_USER)
     path = f"/api/v1/namespaces/{OPERATOR_NAMESPACE}/serviceaccounts/{WEB_ACCOUNT}/token"
@@ -445,7 +436,6 @@ def test_operator_gets_only_ten_minute_tokens_of_the_shared_service_account(clus
         assert (response.status, "at most 600 seconds" in str(response.body)) == (403, True)
 
 
-@pytest.mark.requirement("SEC-211")
 def test_shared_service_account_sends_only_what_the_user_could_send(cluster):
     """These requests skip the checks with which the web UI hides buttons."""
     writes = {
@@ -486,7 +476,6 @@ def test_forward_auth_user_is_not_offered_what_the_service_account_may_not_do(cl
     assert [user.may(action, capi_machine) for action in (Action.RECLAIM, Action.RETURN)] == [False, True]
 
 
-@pytest.mark.requirement("SEC-217")
 def test_client_for_a_token_does_not_present_the_operators_certificate(cluster):
     kubeconfig = cluster.kubeconfig_of("certificate-holder")
     assert "client-certificate" in Path(kubeconfig).read_text("utf-8")

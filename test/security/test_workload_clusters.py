@@ -64,7 +64,6 @@ def components(cluster):
     cluster.wait_for_policies()
 
 
-@pytest.mark.requirement("WORKLOAD-10")
 @pytest.mark.usefixtures("webhook_down", "components")
 def test_selecting_a_kubeconfig_needs_permission_to_read_its_secret(cluster):
     capi_groups = [f"{prefix}cluster.x-k8s.io" for prefix in ("", "bootstrap.", "infrastructure.")]
@@ -202,7 +201,6 @@ def clusters(cluster, components):
         yield TwoClusters(cluster, workload, relay, capi.kinds)
 
 
-@pytest.mark.requirement("WORKLOAD-1", "WORKLOAD-2", "WORKLOAD-3", "WORKLOAD-11")
 def test_machine_follows_its_window_through_an_outage_a_rotation_and_a_reclaim(cluster, clusters):
     management, workload = clusters.management, clusters.workload
     bystander = cluster.run_pod(cluster.tenant("bystander"), NAME, "work")

@@ -39,7 +39,6 @@ def open_start_url(dashboard):
     return browser
 
 
-@pytest.mark.requirement("SEC-216")
 def test_only_clients_with_the_secret_can_read_or_act(dashboard):
     stranger = CookieClient(dashboard.port, tls=False)
     for path in ("/dashboard", "/dashboard?secret=", "/dashboard?secret=%ff", f"{dashboard.auth.start_path}x"):
@@ -53,7 +52,6 @@ def test_only_clients_with_the_secret_can_read_or_act(dashboard):
     assert dashboard.auth.secret not in str(browser.cookies)
 
 
-@pytest.mark.requirement("SEC-216")
 def test_cookie_does_not_work_for_another_local_user(dashboard, monkeypatch):
     browser = open_start_url(dashboard)
     assert browser.page().status == 200
@@ -68,7 +66,6 @@ def test_cookie_does_not_work_for_another_local_user(dashboard, monkeypatch):
     assert browser.page().status == 401
 
 
-@pytest.mark.requirement("SEC-212")
 def test_write_needs_the_own_origin_and_the_csrf_token_of_the_session(dashboard):
     browser = open_start_url(dashboard)
     token, own = browser.csrf_token(), f"http://127.0.0.1:{dashboard.port}"

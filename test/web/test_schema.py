@@ -18,7 +18,6 @@ def test_no_v1_field_was_removed_or_changed_its_type():
     assert GENERATOR["breaking_changes"](COMMITTED, schema()) == []
 
 
-@pytest.mark.requirement("CHANGE-10")
 def test_committed_schema_is_up_to_date():
     assert schema() == COMMITTED, "run hack/generate_web_schema.py"
 

@@ -90,7 +90,6 @@ def test_user_who_loses_their_role_is_told_which_role_they_need(homelab, port, n
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-219")
 def test_stream_needs_a_role_also_before_the_first_pool_exists():
     with control_plane_from_env() as plane:
         plane.install_crds(ROOT / "config/crd/bases")

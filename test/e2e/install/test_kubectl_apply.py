@@ -65,7 +65,6 @@ def test_optional_admission_policies_are_unchanged_by_second_apply(kubeconfig):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-8", "SEC-515")
 @pytest.mark.parametrize("component", COMPONENTS)
 def test_each_component_builds_on_default_install(component, default_objects, tmp_path):
     config = os.path.relpath(ROOT / "config", tmp_path)

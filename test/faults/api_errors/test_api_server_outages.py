@@ -53,7 +53,6 @@ class Outage:
 class TestApiServerOutage:
     """The API server is unreachable, or rejects writes because etcd is full or has no quorum."""
 
-    @pytest.mark.requirement("FAULT-23")
     @pytest.mark.parametrize(("fail_request", "minutes"), [(read_only, 10), (unreachable, 60)])
     def test_startup_is_neither_repeated_nor_lost(self, cluster, fail_request, minutes):
         cluster.add_machine()
@@ -72,7 +71,6 @@ class TestApiServerOutage:
             assert is_off_and_idle(cluster)
             assert cluster.commands() == ["on", "off"]
 
-    @pytest.mark.requirement("FAULT-24")
     @pytest.mark.parametrize(("fail_request", "minutes"), [(read_only, 10), (unreachable, 60)])
     def test_ready_machine_stays_ready(self, cluster, fail_request, minutes):
         cluster.add_machine()
@@ -83,7 +81,6 @@ class TestApiServerOutage:
         assert cluster.slot().status.phase == "ready"
         assert cluster.commands() == ["on"]
 
-    @pytest.mark.requirement("FAULT-25")
     @pytest.mark.parametrize(("fail_request", "minutes"), [(unreachable, 1), (read_only, 10)])
     def test_shutdown_finishes_afterwards_with_one_command(self, cluster, fail_request, minutes):
         cluster.add_machine(stop_seconds=30)
@@ -99,7 +96,6 @@ class TestApiServerOutage:
         )
         assert cluster.commands() == ["on", "off"]
 
-    @pytest.mark.requirement("FAULT-26")
     @pytest.mark.parametrize(("fail_request", "minutes"), [(read_only, 10), (unreachable, 60)])
     def test_claim_created_during_outage_starts_afterwards(self, cluster, fail_request, minutes):
         cluster.add_machine()
@@ -112,7 +108,6 @@ class TestApiServerOutage:
         assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("FAULT-8")
 @pytest.mark.parametrize("resource", ["nodeclaims", "nodes"])
 def test_status_write_is_retried_after_repeated_conflicts(cluster, resource):
     """Every status patch gets a conflict ten times, and must still be applied in the end."""
@@ -140,7 +135,6 @@ def test_status_write_is_retried_after_repeated_conflicts(cluster, resource):
     assert cluster.slot().status.activations_total == 1
 
 
-@pytest.mark.requirement("FAULT-20")
 def test_duplicate_and_reordered_watch_events_do_not_change_result(cluster):
     rng = random.Random(0)
     cluster.add_machine(boot_seconds=20)
@@ -168,7 +162,6 @@ def test_duplicate_and_reordered_watch_events_do_not_change_result(cluster):
     assert cluster.slot().status.activations_total == 1
 
 
-@pytest.mark.requirement("FAULT-4")
 def test_timeouts_are_kept_when_operator_restarts_every_twenty_seconds(cluster):
     cluster.apply_group(drain={"timeout": "10m"})
     cluster.add_machine("serving")

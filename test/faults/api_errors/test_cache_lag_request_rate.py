@@ -16,7 +16,6 @@ def record_requests(cluster):
     return requests
 
 
-@pytest.mark.requirement("FIELD-139")
 @pytest.mark.parametrize("lagging_kinds", [(NodeClaim,), (NodeClaim, Job)], ids=["claims", "claims and Jobs"])
 def test_cache_lag_during_startup_does_not_flood_api_server(cluster, lagging_kinds):
     cluster.add_machine()
@@ -33,7 +32,6 @@ def test_cache_lag_during_startup_does_not_flood_api_server(cluster, lagging_kin
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.requirement("FIELD-139")
 @pytest.mark.parametrize("lagging_kinds", [(CoreNode,), (Job,)], ids=["nodes", "Jobs"])
 def test_cache_lag_during_shutdown_sends_one_power_off_and_does_not_flood_api_server(cluster, lagging_kinds):
     cluster.add_machine()

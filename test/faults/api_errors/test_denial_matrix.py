@@ -326,7 +326,6 @@ def allowed_writes(permission):
     return [methods[verb] for verb in permission.verbs if verb in methods]
 
 
-@pytest.mark.requirement("CHANGE-14")
 def test_matrix_covers_every_write_allowed_by_rbac():
     permissions = [
         permission
@@ -367,7 +366,6 @@ def verify_reclaim_and_return(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-166")
 @pytest.mark.parametrize("case", cases(), ids=str)
 @pytest.mark.matrix(short=4)
 def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):

@@ -63,7 +63,6 @@ def is_job_unsuspend(method, path, body):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-160")
 @pytest.mark.parametrize("is_denied", [is_attempt_count_patch, is_job_create, is_job_unsuspend])
 @pytest.mark.matrix
 def test_denial_after_drain_is_rolled_back_and_retried_once_per_idle_resync(cluster, deny_requests, is_denied):
@@ -94,7 +93,6 @@ def test_denial_after_drain_is_rolled_back_and_retried_once_per_idle_resync(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-161", "FIELD-163")
 @pytest.mark.parametrize("denied_path", ["/nodes/node-m", "/nodes/m", "/jobs", "/nodereclaims/m"])
 def test_denied_uncached_check_limits_job_creation_and_is_reported_on_claim(cluster, deny_requests, denied_path):
     cluster.add_machine()
@@ -114,7 +112,6 @@ def test_denied_uncached_check_limits_job_creation_and_is_reported_on_claim(clus
     assert "on" not in job_commands(cluster)
 
 
-@pytest.mark.requirement("FIELD-163")
 @pytest.mark.parametrize("restarted", [False, True])
 @pytest.mark.matrix
 def test_denied_unsuspend_fails_claim_at_deadline_with_server_message(cluster, deny_requests, restarted):
@@ -136,7 +133,6 @@ def test_denied_unsuspend_fails_claim_at_deadline_with_server_message(cluster, d
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-157")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_forced_drain_ends_at_timeout_when_listing_pods_is_denied(cluster, deny_requests, restarted):
     cluster.apply_group(drain={"timeout": "120s", "onTimeout": "Force"})
@@ -173,7 +169,6 @@ def test_denied_lease_read_is_reported_and_shutdown_stays_unconfirmed(cluster, d
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-164")
 def test_denial_condition_is_cleared_when_operation_is_obsolete(cluster, deny_requests):
     """The claim was deleted and the machine was powered off, so the denied request is never retried."""
     cluster.apply_group(adoptRunningMachines=True)

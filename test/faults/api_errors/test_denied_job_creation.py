@@ -40,7 +40,6 @@ def reported_denial(obj):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-158")
 @pytest.mark.parametrize("denial", ["no right", "webhook with 409", "policy with 500"])
 def test_denied_startup_job_is_reported_immediately_and_retried_until_allowed(cluster, denier, denial):
     cluster.add_machine()
@@ -64,7 +63,6 @@ def test_denied_startup_job_is_reported_immediately_and_retried_until_allowed(cl
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-158")
 def test_startup_denied_until_deadline_reports_denial_and_counts_no_failure(cluster, denier):
     cluster.add_machine()
     cluster.start()
@@ -78,7 +76,6 @@ def test_startup_denied_until_deadline_reports_denial_and_counts_no_failure(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-168")
 @pytest.mark.parametrize("claim_deleted", [False, True])
 @pytest.mark.parametrize("denied_request", [JOB_CREATE, CLAIM_PATCH], ids=["job", "finalizer"])
 def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, denied_request, claim_deleted):
@@ -101,7 +98,6 @@ def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, denie
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-159")
 @pytest.mark.parametrize("denial", ["quota", "webhook with 400"])
 def test_node_is_not_drained_while_shutdown_job_is_denied(cluster, denier, denial):
     cluster.add_machine()

@@ -43,7 +43,6 @@ def true_condition_types(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-76", "FIELD-162")
 def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster):
     cluster.add_machine()
     deny_pods(cluster, QUOTA)
@@ -127,7 +126,6 @@ def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, deleted_a
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-76", "FIELD-162")
 @pytest.mark.parametrize("trigger", ["claim deleted", "no claim"])
 def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(cluster, trigger):
     cluster.add_machine()

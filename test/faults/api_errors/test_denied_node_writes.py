@@ -22,7 +22,6 @@ def deny_node_writes(cluster, *verbs, code=403):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-153")
 @pytest.mark.parametrize("code", [403, 500])
 def test_readiness_gate_with_denied_writes_times_out_with_server_message(cluster, code):
     cluster.add_machine()
@@ -62,7 +61,6 @@ def test_readiness_gate_waits_while_uncordon_is_denied_and_then_passes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-154")
 def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster):
     cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
     cluster.add_machine()
@@ -78,7 +76,6 @@ def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-154")
 def test_startup_continues_when_stale_node_cannot_be_deleted(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

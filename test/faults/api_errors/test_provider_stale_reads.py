@@ -45,7 +45,6 @@ def provider(machine_harness):
     created.client.close()
 
 
-@pytest.mark.requirement("FAULT-17")
 def test_stale_read_does_not_claim_slot_twice(machine_harness, provider):
     stale = provider.snapshot()
     claim = machine_harness.pool.create_claim(machine_harness.machine)
@@ -58,7 +57,6 @@ def test_stale_read_does_not_claim_slot_twice(machine_harness, provider):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-146", "FAULT-110")
 def test_stale_read_that_misses_manual_claim_causes_one_power_on(machine_harness, provider):
     stale = provider.snapshot()
     machine_harness.pool.create_manual_claim(machine_harness.machine, "by-hand")
@@ -77,7 +75,6 @@ def _phases(harness):
     return sorted(claim.phase for claim in harness.pool.claims())
 
 
-@pytest.mark.requirement("FAULT-17")
 def test_claim_fails_without_job_when_stale_read_misses_reclaim(machine_harness, provider):
     stale = provider.snapshot()
     machine_harness.reclaim()
@@ -89,7 +86,6 @@ def test_claim_fails_without_job_when_stale_read_misses_reclaim(machine_harness,
     assert machine_harness.pool.jobs() == []
 
 
-@pytest.mark.requirement("FAULT-17")
 def test_scale_down_with_stale_read_keeps_replacement_claim(machine_harness, provider):
     old = machine_harness.pool.create_claim(machine_harness.machine)
     stale = provider.snapshot()

@@ -15,7 +15,6 @@ OPERATOR = "system:serviceaccount:homelab:*"
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("FAULT-9")
 @pytest.mark.parametrize(
     ("resource", "revisions_behind"),
     [("nodeclaims", 12), ("jobs", 12), ("infra.homecluster.dev/nodes", 2), ("/nodes", 2), ("*", 2), ("*", 12)],
@@ -55,7 +54,6 @@ def was_startup_unsuspended(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-9")
 @pytest.mark.parametrize("moment", ["its boot begins", "its power-on was sent"])
 @pytest.mark.parametrize("revisions_behind", [2, 12])
 def test_claim_deleted_during_stale_reads_does_not_leave_machine_on(cluster, moment, revisions_behind):

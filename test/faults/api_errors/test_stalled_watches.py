@@ -11,7 +11,6 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-10")
 def test_claim_deleted_during_stalled_watch_causes_no_power_on(machine_harness):
     proxy = machine_harness.start_proxied_manager()
     claim_read = proxy.hold(matchers.reads("nodeclaims"))
@@ -29,7 +28,6 @@ def test_claim_deleted_during_stalled_watch_causes_no_power_on(machine_harness):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-11", "FIELD-76")
 def test_claim_recreated_during_stalled_watch_causes_one_power_on(machine_harness):
     proxy = machine_harness.start_proxied_manager()
     claim_read = proxy.hold(matchers.reads("nodeclaims"))
@@ -50,7 +48,6 @@ def test_claim_recreated_during_stalled_watch_causes_one_power_on(machine_harnes
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-143", "CLAIM-144", "STATE-62", "FAULT-12")
 @pytest.mark.parametrize("stalled_watch", ["nodereclaims", "nodeclaims", "nodes", "slots"])
 def test_uncached_check_detects_missed_change_before_startup(machine_harness, stalled_watch):
     """A reclaim, newer claim, manual power-on or slot deletion happens while its watch is stalled."""
@@ -97,7 +94,6 @@ def test_uncached_check_detects_missed_change_before_startup(machine_harness, st
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-143", "FAULT-12")
 @pytest.mark.parametrize("stalled_watch", ["nodereclaims", "nodeclaims"])
 def test_uncached_check_detects_missed_change_before_shutdown(make_machine_harness, settings_with, stalled_watch):
     harness = make_machine_harness(settings=settings_with(lock_timeout=2))
@@ -140,7 +136,6 @@ def test_unclaimed_machine_stays_on_for_claim_missing_from_cache(make_machine_ha
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-63", "FAULT-14")
 @pytest.mark.parametrize("stalled_watch", ["nodeclaims", "nodes"])
 def test_readiness_gate_uses_uncached_reads(make_machine_harness, stalled_watch):
     """The cache shows a usable Node and an active claim, but one of them is out of date."""
@@ -176,7 +171,6 @@ def test_readiness_gate_uses_uncached_reads(make_machine_harness, stalled_watch)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-183", "FAULT-15")
 def test_shutdown_does_not_delete_node_of_machine_that_restarted(make_machine_harness, settings_with):
     """A running kubelet does not register again, so deleting its Node would leave the machine on unnoticed."""
     harness = make_machine_harness(settings=settings_with(power_off_wait=5))
@@ -197,7 +191,6 @@ def test_shutdown_does_not_delete_node_of_machine_that_restarted(make_machine_ha
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-185")
 def test_startup_does_not_delete_stale_node_that_became_ready(make_machine_harness, settings_with):
     harness = make_machine_harness(settings=settings_with(lock_timeout=2))
     unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
@@ -225,7 +218,6 @@ def _node_delete_finished(proxy):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-13")
 def test_stale_response_to_uncached_check_still_ends_with_machine_off(machine_harness):
     """A real API server answers this read with current data. Even if not, the machine must end up off."""
     proxy = machine_harness.start_proxied_manager()
@@ -242,7 +234,6 @@ def test_stale_response_to_uncached_check_still_ends_with_machine_off(machine_ha
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-108", "FAULT-16")
 def test_renewed_lock_is_not_acquired_based_on_stale_cache(machine_harness):
     """The cached lock has expired, but the resourceVersion precondition detects the renewal."""
     proxy = machine_harness.start_proxied_manager()
@@ -262,7 +253,6 @@ def test_renewed_lock_is_not_acquired_based_on_stale_cache(machine_harness):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-79", "STATE-74", "FAULT-16")
 @pytest.mark.parametrize("phase", ["booting", "ready", "completed"])
 def test_claim_transition_is_retried_after_concurrent_change(machine_harness, phase):
     """Each transition has a resourceVersion precondition, so it conflicts and is decided again."""

@@ -7,7 +7,6 @@ pytestmark = pytest.mark.faults
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-144")
 @pytest.mark.parametrize("seed", [0, 446])
 def test_combined_features_keep_every_guarantee(seed):
     result = run_seed(seed)
@@ -15,7 +14,6 @@ def test_combined_features_keep_every_guarantee(seed):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-144")
 @pytest.mark.parametrize("seed", [2, 113, 135])
 @pytest.mark.matrix
 def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):

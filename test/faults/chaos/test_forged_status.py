@@ -52,7 +52,6 @@ def claim_in_phase(cluster, phase):
     return claim
 
 
-@pytest.mark.requirement("FAULT-126")
 @pytest.mark.parametrize(("phase", "forged"), FORGED_CLAIM_STATUSES, ids=case_id)
 def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(cluster, phase, forged):
     claim = claim_in_phase(cluster, phase)
@@ -67,7 +66,6 @@ def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(clus
     cluster.until("ready", lambda: cluster.phase(next_claim) == "ready", step=5)
 
 
-@pytest.mark.requirement("FAULT-127")
 @pytest.mark.parametrize(
     ("phase", "forged"),
     [
@@ -102,7 +100,6 @@ def test_forged_slot_status_does_not_change_power_commands(cluster, phase, forge
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.requirement("FAULT-130")
 def test_hostile_node_condition_is_truncated_and_sanitized(cluster):
     cluster.add_machine(
         boot_seconds=20, startup_taints=({"key": "t", "effect": "NoSchedule"},), startup_taints_clear=None
@@ -133,7 +130,6 @@ SLOT_ANNOTATION_KEYS = (
 )
 
 
-@pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", ["9" * 5000, "9999-12-31T23:59:59Z"], ids=lambda text: text[:5])
 def test_malformed_slot_annotations_do_not_block_power_cycle(cluster, text):
     """Unit tests cover how each annotation is parsed. This test covers the whole power cycle."""

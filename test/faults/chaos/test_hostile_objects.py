@@ -23,7 +23,6 @@ OVERSIZED_STORAGE = {
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-103")
 @pytest.mark.parametrize(("kind", "spec"), OVERSIZED_STORAGE.values(), ids=OVERSIZED_STORAGE)
 def test_node_is_kept_if_its_storage_cannot_be_read(cluster, kind, spec):
     cluster.add_machine(boot_seconds=3.0)
@@ -37,7 +36,6 @@ def test_node_is_kept_if_its_storage_cannot_be_read(cluster, kind, spec):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-103")
 def test_unreadable_reclaim_still_blocks_the_power_off(cluster):
     cluster.add_machine(boot_seconds=3.0)
     cluster.claim_and_wait_until_ready()
@@ -48,7 +46,6 @@ def test_unreadable_reclaim_still_blocks_the_power_off(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-103")
 def test_machine_with_an_unreadable_node_can_be_reclaimed(cluster):
     cluster.add_machine(boot_seconds=3.0)
     cluster.claim_and_wait_until_ready()
@@ -60,7 +57,6 @@ def test_machine_with_an_unreadable_node_can_be_reclaimed(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("SEC-103")
 def test_claim_that_is_too_large_to_update_is_reported_and_does_not_block_a_reclaim(cluster):
     cluster.add_machine(boot_seconds=3.0)
     claim = cluster.claim_and_wait_until_ready()
@@ -73,7 +69,6 @@ def test_claim_that_is_too_large_to_update_is_reported_and_does_not_block_a_recl
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("SEC-105")
 def test_error_for_one_object_leaves_the_others_in_all_reports(cluster, monkeypatch):
     def fail_for_broken(module, function, name_in):
         original = getattr(module, function)

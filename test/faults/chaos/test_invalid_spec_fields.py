@@ -67,7 +67,6 @@ def try_patch(cluster, model, name, spec):
     return None
 
 
-@pytest.mark.requirement("FAULT-97")
 @pytest.mark.parametrize("kind", KINDS)
 def test_bad_field_value_is_rejected_by_name_or_harmless(cluster, kind):
     model = KINDS[kind]

@@ -16,7 +16,6 @@ def press_power_button(cluster, machine="m"):
     cluster.call_in_loop(cluster.simulated_machine(machine).press_button)
 
 
-@pytest.mark.requirement("CLAIM-4", "STATE-2", "FAULT-47")
 def test_manually_powered_on_machine_without_claim_is_powered_off_once(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -28,7 +27,6 @@ def test_manually_powered_on_machine_without_claim_is_powered_off_once(cluster):
     assert job_commands(cluster) == ["on", "off", "off"]
 
 
-@pytest.mark.requirement("STATE-33", "FAULT-48")
 def test_manual_power_on_while_slot_is_locked_is_adopted_without_command(cluster):
     cluster.add_machine()
     cluster.until("observed", lambda: cluster.slot().status.phase == "off")
@@ -48,7 +46,6 @@ def test_manual_power_on_while_slot_is_locked_is_adopted_without_command(cluster
     assert cluster.reason(claim) == "MachineAdopted"
 
 
-@pytest.mark.requirement("STATE-34", "FAULT-48")
 def test_button_presses_during_startup_job_cause_no_extra_command(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
@@ -59,7 +56,6 @@ def test_button_presses_during_startup_job_cause_no_extra_command(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.requirement("CLAIM-84", "FAULT-49")
 def test_power_loss_during_boot_fails_claim_and_frees_slot(cluster):
     cluster.add_machine(boot_seconds=60)
     claim = cluster.create_claim()
@@ -72,7 +68,6 @@ def test_power_loss_during_boot_fails_claim_and_frees_slot(cluster):
     assert job_commands(cluster) == ["on", "off"], "the power state is unknown, so a power-off is sent"
 
 
-@pytest.mark.requirement("CLAIM-48", "CLAIM-52", "CLAIM-152", "CLAIM-185", "STATE-97", "FAULT-49")
 def test_manual_power_off_fails_ready_claim_after_grace_period_without_job(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -89,7 +84,6 @@ def test_manual_power_off_fails_ready_claim_after_grace_period_without_job(clust
     assert cluster.node().uid != before.uid
 
 
-@pytest.mark.requirement("FAULT-49")
 def test_manual_power_off_during_drain_completes_shutdown(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -103,7 +97,6 @@ def test_manual_power_off_during_drain_completes_shutdown(cluster):
     assert job_commands(cluster) in (["on"], ["on", "off"])
 
 
-@pytest.mark.requirement("CLAIM-47", "STATE-36", "FAULT-62")
 def test_manual_cordon_of_ready_node_only_changes_slot_status(cluster):
     """The cordon lasts ten minutes, which is longer than the readiness gate timeout."""
     cluster.add_machine()
@@ -125,7 +118,6 @@ def cordon(cluster, *, unschedulable):
     cluster.client.patch(CoreNode, "node-m", None, patch)
 
 
-@pytest.mark.requirement("CLAIM-87", "STATE-96", "FAULT-53")
 def test_reboot_within_grace_period_keeps_claim_ready_and_starts_no_job(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -143,7 +135,6 @@ def test_reboot_within_grace_period_keeps_claim_ready_and_starts_no_job(cluster)
     assert off is None or off.status == "False"
 
 
-@pytest.mark.requirement("FAULT-53")
 def test_reboot_longer_than_grace_period_fails_claim_once_and_powers_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -157,7 +148,6 @@ def test_reboot_longer_than_grace_period_fails_claim_once_and_powers_off(cluster
     assert cluster.reasons(claim.name).count("ClaimFailed") == 1
 
 
-@pytest.mark.requirement("FAULT-54")
 def test_machines_match_their_claims_after_power_outage_in_random_restart_order(cluster):
     """Machines restart in random order, including an unclaimed one. The operator restarts in between."""
     rng = random.Random(1)
@@ -201,7 +191,6 @@ def is_up_and_ready(cluster, machine):
     return cluster.power(machine) == "up" and cluster.slot(machine).status.phase == "ready"
 
 
-@pytest.mark.requirement("CLAIM-8", "FAULT-67")
 def test_manual_claim_without_labels_adopts_running_machine(cluster):
     cluster.add_machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.node() is not None and is_node_ready(cluster))
@@ -216,7 +205,6 @@ def test_manual_claim_without_labels_adopts_running_machine(cluster):
     assert job_commands(cluster) == ["off"]
 
 
-@pytest.mark.requirement("CLAIM-69", "CLAIM-86", "FAULT-65")
 def test_newer_slot_with_same_node_name_is_invalid(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -235,7 +223,6 @@ def test_newer_slot_with_same_node_name_is_invalid(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.requirement("CLAIM-56", "STATE-58", "FAULT-59", "FIELD-184")
 def test_late_heartbeats_after_power_off_do_not_cause_second_shutdown(cluster):
     """Delayed heartbeats can make a node look alive after its machine has powered off."""
     cluster.add_machine()
@@ -263,7 +250,6 @@ def renew_lease(cluster):
     cluster.client.patch(Lease, lease.name, "kube-node-lease", MergePatch({"spec": {"renewTime": renewed}}))
 
 
-@pytest.mark.requirement("CLAIM-60", "STATE-42", "FAULT-58")
 @pytest.mark.parametrize("claim_state", ["claim deleted", "unclaimed"])
 def test_not_ready_node_that_renews_its_lease_counts_as_on(cluster, claim_state):
     """A machine that ignores power-off commands keeps its Node and gets a limited number of shutdown attempts."""

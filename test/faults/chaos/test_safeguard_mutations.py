@@ -42,21 +42,18 @@ def problems_with_mutation(monkeypatch, mutate, name, killed_after):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-179", "FAULT-136")
 def test_detects_claim_completed_before_power_off(monkeypatch):
     monkeypatch.setattr(claim_cleanup, "can_finalize_claim", lambda _: True)
     assert "S3" in violated_invariants("shutdown")
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-149")
 def test_detects_node_deleted_without_preconditions(monkeypatch):
     monkeypatch.setattr(NodeWriter, "delete", lambda self, node: self._client.delete(CoreNode, node.name))
     assert "S4" in violated_invariants("shutdown")
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-145")
 def test_detects_job_unsuspended_without_preconditions(monkeypatch):
     def unsuspend_blindly(self, job, token):
         add_token = {"op": "add", "path": TOKEN_PATH, "value": token}
@@ -68,7 +65,6 @@ def test_detects_job_unsuspended_without_preconditions(monkeypatch):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-63")
 def test_detects_suspended_job_ignored_after_crash(monkeypatch):
     def mutate(patch):
         stages = tuple(

@@ -42,7 +42,6 @@ def assert_completes(cluster, commands, reason="Expired"):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-90")
 def test_expired_claim_drains_and_powers_off_machine(cluster):
     cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
     cluster.add_machine()
@@ -61,7 +60,6 @@ def test_expired_claim_drains_and_powers_off_machine(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-90")
 def test_expiry_during_boot_powers_off_without_failure(cluster):
     cluster.add_machine()
     claim = expiring_claim(cluster, 30)
@@ -70,7 +68,6 @@ def test_expiry_during_boot_powers_off_without_failure(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-90")
 def test_expiry_before_boot_sends_no_power_command(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -84,7 +81,6 @@ def test_expiry_before_boot_sends_no_power_command(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-91")
 def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster):
     cluster.add_machine()
     claim = expiring_claim(cluster)
@@ -111,7 +107,6 @@ def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-92")
 @pytest.mark.parametrize("new_lifetime", [2 * LIFETIME_SECONDS, None])
 def test_changed_expiry_replaces_original_expiry(cluster, new_lifetime):
     cluster.add_machine()
@@ -135,7 +130,6 @@ def deletes_claim(method, target, body):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-92")
 def test_expiry_extended_just_before_deletion_keeps_claim(cluster):
     cluster.add_machine()
     claim = expiring_claim(cluster)
@@ -154,7 +148,6 @@ def creates_job(method, target, body):
     return method == "POST" and target.partition("?")[0].endswith("/jobs")
 
 
-@pytest.mark.requirement("CLAIM-90")
 def test_expiry_before_job_is_unsuspended_sends_no_power_command(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -168,7 +161,6 @@ def test_expiry_before_job_is_unsuspended_sends_no_power_command(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-93")
 def test_schedule_claims_machine_after_manual_claim_expires(cluster):
     cluster.add_machine()
     claim = expiring_claim(cluster)  # The claim expires at 09:10. The schedule window is 09:05 to 09:20.

@@ -43,7 +43,6 @@ def is_recorded_on_slot(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-94")
 @pytest.mark.parametrize(
     ("annotated_reason", "recorded_reason"),
     [("ScheduleEnded", "ScheduleEnded"), ("MachineGone", "DeletedByHand"), ("nonsense", "DeletedByHand")],
@@ -60,7 +59,6 @@ def test_deleted_claim_uses_valid_end_reason_annotation_or_default(cluster, anno
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-61", "CLAIM-148")
 def test_cancelled_boot_deletes_startup_job_before_creating_shutdown_job(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", hangs=True)
@@ -104,7 +102,6 @@ def claim_with_exhausted_shutdowns(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-213", "CLAIM-214")
 def test_abandon_annotation_on_slot_applies_only_once(cluster):
     """The annotation ends the stuck deletion and is then removed, so it cannot affect the next claim."""
     claim = claim_with_exhausted_shutdowns(cluster)
@@ -123,7 +120,6 @@ def test_abandon_annotation_on_slot_applies_only_once(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-214")
 def test_unneeded_abandon_annotation_is_removed_if_uid_matches(cluster):
     cluster.add_machine()
     cluster.claim_and_wait_until_ready()
@@ -136,7 +132,6 @@ def test_unneeded_abandon_annotation_is_removed_if_uid_matches(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-96")
 def test_claim_keeps_finalizer_while_its_job_runs(cluster):
     """This holds even for an abandoned claim, because the running Job may still change the power state."""
     cluster.add_machine(boot_seconds=10)
@@ -165,7 +160,6 @@ def claim_with_unconfirmed_shutdown(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-104")
 def test_deleted_claim_with_unconfirmed_shutdown_keeps_reason_and_reports_power_unknown(cluster):
     cluster.add_machine(join_refused=True)
     claim = cluster.create_claim()
@@ -183,7 +177,6 @@ def test_deleted_claim_with_unconfirmed_shutdown_keeps_reason_and_reports_power_
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-105", "CLAIM-104")
 @pytest.mark.parametrize("resolution", ["seen on", "a shutdown that works", "abandoned"])
 @pytest.mark.matrix
 def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(cluster, resolution):
@@ -213,7 +206,6 @@ def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(clu
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-26", "CLAIM-98")
 def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
     cluster.add_machine(join_refused=True)
     old = cluster.create_claim()
@@ -231,7 +223,6 @@ def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-88", "CLAIM-164", "STATE-148", "FAULT-108", "FIELD-48")
 def test_deleting_slot_ends_its_claim(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -245,7 +236,6 @@ def test_deleting_slot_ends_its_claim(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.requirement("CLAIM-164")
 def test_deleted_slot_with_unclaimed_machine_is_removed_after_power_off(cluster):
     cluster.add_machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
@@ -258,7 +248,6 @@ def test_deleted_slot_with_unclaimed_machine_is_removed_after_power_off(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-165")
 def test_slot_finalizer_is_added_at_first_boot_and_does_not_block_deletion_of_reclaimed_slot(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -279,7 +268,6 @@ def test_slot_finalizer_is_added_at_first_boot_and_does_not_block_deletion_of_re
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-166", "FAULT-103")
 def test_deleted_group_remains_until_its_machines_are_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -296,7 +284,6 @@ def test_deleted_group_remains_until_its_machines_are_off(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-101")
 def test_reclaimed_claim_loses_finalizer_when_machine_is_returned(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -315,7 +302,6 @@ def test_reclaimed_claim_loses_finalizer_when_machine_is_returned(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-102")
 def test_returned_machine_stays_on_for_return_grace_period(cluster):
     """The owner may still be using the machine, although the old claim still has its finalizer."""
     cluster.add_machine()
@@ -334,7 +320,6 @@ def test_returned_machine_stays_on_for_return_grace_period(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-163", "STATE-149")
 @pytest.mark.parametrize("ttl", [None, 300, 120])
 def test_finished_claim_is_deleted_after_ttl(cluster, ttl):
     cluster.add_machine(join_refused=True)
@@ -352,7 +337,6 @@ def test_finished_claim_is_deleted_after_ttl(cluster, ttl):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-34")
 def test_finished_claim_is_kept_for_at_least_two_minutes(cluster):
     """A client that saw the claim as active may still act on that. The minimum applies to any TTL."""
     cluster.settings = cluster.settings.model_copy(update={"claim_ttl": 1.0})
@@ -372,7 +356,6 @@ def test_finished_claim_is_kept_for_at_least_two_minutes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-36")
 def test_claim_that_ends_while_another_is_active_is_not_recorded_on_slot(cluster):
     cluster.add_machine()
     old = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
@@ -385,7 +368,6 @@ def test_claim_that_ends_while_another_is_active_is_not_recorded_on_slot(cluster
     assert cluster.phase(old) == "gone"
 
 
-@pytest.mark.requirement("CLAIM-129", "CLAIM-130")
 def test_unrecorded_failures_are_counted_before_next_attempt_number(cluster):
     """Three boots failed while the operator was down. The next claim is reconciled first and counts them."""
     cluster.add_machine()

@@ -77,7 +77,6 @@ def cli(cluster, monkeypatch):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-1")
 @pytest.mark.parametrize(("pause", "cause"), [("freeze", "window"), ("freeze", "kill switch"), ("dry run", "window")])
 def test_claim_is_kept_when_its_reason_to_end_passes_during_a_pause(cluster, pause, cause):
     cluster.add_machine(**FAST)
@@ -96,7 +95,6 @@ def test_claim_is_kept_when_its_reason_to_end_passes_during_a_pause(cluster, pau
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-2")
 @pytest.mark.parametrize("pause", ["freeze", "dry run"])
 def test_paused_drain_is_aborted_when_a_window_has_opened(cluster, pause):
     cluster.add_machine(**FAST)
@@ -110,7 +108,6 @@ def test_paused_drain_is_aborted_when_a_window_has_opened(cluster, pause):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("HANDOVER-1")
 @pytest.mark.parametrize("ends_early", [False, True])
 @pytest.mark.parametrize("cause", ["window", "expiry"])
 @pytest.mark.matrix
@@ -130,7 +127,6 @@ def test_postponed_release_happens_when_the_freeze_ends(cluster, cause, ends_ear
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-2")
 def test_claim_that_expires_in_a_window_is_succeeded_before_it_ends(cluster):
     cluster.add_machine(**FAST)
     claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=at(1))
@@ -144,7 +140,6 @@ def test_claim_that_expires_in_a_window_is_succeeded_before_it_ends(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("HANDOVER-2", "HANDOVER-3")
 @pytest.mark.parametrize(
     ("reason", "successor"),
     [
@@ -170,7 +165,6 @@ def test_draining_machine_is_handed_over(cluster, cli, reason, successor):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-2")
 @pytest.mark.parametrize("on", ["autoscaler claim", "no claim"])
 def test_window_that_opens_just_before_the_job_is_unsuspended_keeps_the_machine_on(cluster, on):
     cluster.add_machine(**FAST, on=on == "no claim")
@@ -183,7 +177,6 @@ def test_window_that_opens_just_before_the_job_is_unsuspended_keeps_the_machine_
     assert "off" not in job_commands(cluster)
 
 
-@pytest.mark.requirement("HANDOVER-2", "HANDOVER-3")
 @pytest.mark.parametrize("successor", [Call.SCHEDULE, Call.MANUAL])
 @pytest.mark.matrix
 def test_manually_powered_on_machine_is_handed_over(cluster, cli, successor):
@@ -202,7 +195,6 @@ def test_manually_powered_on_machine_is_handed_over(cluster, cli, successor):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("HANDOVER-4")
 @pytest.mark.parametrize("reason", ["DeletedByHand", "KillSwitch"])
 @pytest.mark.matrix
 def test_no_handover_after_a_demand_to_power_off(cluster, cli, reason):
@@ -218,7 +210,6 @@ def test_no_handover_after_a_demand_to_power_off(cluster, cli, reason):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-4")
 def test_no_handover_once_the_shutdown_job_is_unsuspended(cluster):
     cluster.add_machine(**FAST)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
@@ -231,7 +222,6 @@ def test_no_handover_once_the_shutdown_job_is_unsuspended(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-5")
 @pytest.mark.parametrize("state", ["booting", "tainted", "cordoned"])
 def test_machine_that_cannot_accept_pods_is_handed_over_and_stays_on(cluster, state):
     cluster.apply_group(nodeReadinessTaints=[{"key": "wait", "effect": "NoSchedule"}])
@@ -262,7 +252,6 @@ def started_jobs(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("HANDOVER-6")
 @pytest.mark.parametrize(
     ("ending", "mode"),
     [*((ending, "Always") for ending in ENDINGS), *((ending, "OnDemand") for ending in ENDINGS if ending != "deleted")],
@@ -282,7 +271,6 @@ def test_startup_job_is_not_unsuspended_when_only_the_api_server_shows_the_end_o
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-6")
 @pytest.mark.parametrize("ending", ["on-demand window", "kill switch", "expiry"])
 def test_machines_that_wait_for_their_circuit_are_not_started_when_all_claims_end_together(cluster, ending):
     for name in "abcd":
@@ -301,7 +289,6 @@ def test_machines_that_wait_for_their_circuit_are_not_started_when_all_claims_en
     assert len([name for name in started_jobs(cluster) if "startup" in name]) == 1
 
 
-@pytest.mark.requirement("HANDOVER-7")
 @pytest.mark.parametrize("how", ["abandoned", "without finalizer"])
 @pytest.mark.matrix
 def test_claim_does_not_outlive_its_schedule(cluster, how):

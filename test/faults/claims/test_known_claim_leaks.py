@@ -1,7 +1,7 @@
 """Claims that outlive their machines, and machines that outlive their claims.
 
 Reproduces bug reports of other projects. See "Leaked claims and machines" and "Stuck finalizers" in
-test/requirements/field-reports.md.
+test/field-reports.md.
 """
 
 import pytest
@@ -15,7 +15,6 @@ from kube_sandbox.apimachinery import resources
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-139", "FIELD-40")
 def test_stuck_claim_deletion_reports_reason_and_backs_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -36,7 +35,6 @@ def test_stuck_claim_deletion_reports_reason_and_backs_off(cluster):
     assert cluster.power() == "off"
 
 
-@pytest.mark.requirement("CLAIM-14", "STATE-67")
 def test_claim_deleted_before_startup_creates_no_job(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -51,7 +49,6 @@ def test_claim_deleted_before_startup_creates_no_job(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-61", "FIELD-41")
 def test_claim_can_be_deleted_when_startup_pod_never_ran(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", image_missing=True)
@@ -65,7 +62,6 @@ def test_claim_can_be_deleted_when_startup_pod_never_ran(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-181", "STATE-102", "FAULT-63", "FIELD-43")
 @pytest.mark.parametrize("stopped", [False, True], ids=["operator running", "operator down"])
 def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(cluster, stopped):
     cluster.add_machine()
@@ -87,7 +83,6 @@ def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(clust
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-109", "FIELD-42")
 def test_machine_is_powered_off_when_claim_finalizer_is_removed_manually(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -99,7 +94,6 @@ def test_machine_is_powered_off_when_claim_finalizer_is_removed_manually(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-50", "STATE-39", "FIELD-44")
 def test_claim_deletion_completes_when_machine_is_off_and_node_is_gone(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -115,7 +109,6 @@ def test_claim_deletion_completes_when_machine_is_off_and_node_is_gone(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-97", "STATE-65", "STATE-93", "STATE-137", "FAULT-46", "FIELD-45")
 def test_claim_is_kept_when_shutdown_script_succeeds_without_effect(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -132,7 +125,6 @@ def test_claim_is_kept_when_shutdown_script_succeeds_without_effect(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-213", "FIELD-126")
 def test_abandon_annotation_set_during_downtime_frees_claim_after_restart(cluster):
     cluster.add_machine(boot_seconds=20)
     claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
@@ -150,7 +142,6 @@ def test_abandon_annotation_set_during_downtime_frees_claim_after_restart(cluste
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-113", "FIELD-127")
 def test_deleting_nodeclaim_crd_powers_off_claimed_machines(cluster):
     cluster.add_machine("a")
     cluster.add_machine("b")

@@ -82,7 +82,6 @@ def cli(cluster, monkeypatch):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("MAINT-1", "MAINT-5")
 def test_unused_machine_is_woken_after_the_off_time_and_gets_its_whole_duration(cluster):
     enable(cluster, afterOff="3m")
     cluster.add_machine(boot_seconds=90)
@@ -103,7 +102,6 @@ def test_unused_machine_is_woken_after_the_off_time_and_gets_its_whole_duration(
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("MAINT-2")
 def test_pool_wakes_one_machine_at_a_time_longest_off_first_across_restarts(cluster):
     enable(cluster, duration="10s")
     for name, days in (("a", 15), ("b", 30), ("c", 13)):
@@ -118,7 +116,6 @@ def test_pool_wakes_one_machine_at_a_time_longest_off_first_across_restarts(clus
     assert order == ["b", "a"]
 
 
-@pytest.mark.requirement("MAINT-2")
 def test_stale_cache_does_not_wake_a_second_machine(cluster):
     enable(cluster)
     with pause_watch_events(cluster.operator, NodeClaim):
@@ -130,7 +127,6 @@ def test_stale_cache_does_not_wake_a_second_machine(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("MAINT-1")
 @pytest.mark.parametrize("cause", ["claim", "power button"])
 @pytest.mark.matrix
 def test_any_time_in_the_cluster_postpones_the_wake(cluster, cause):
@@ -145,7 +141,6 @@ def test_any_time_in_the_cluster_postpones_the_wake(cluster, cause):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("MAINT-3")
 def test_window_limits_the_start_but_not_the_duration(cluster):
     enable(cluster, duration="2m", timezone="Asia/Tokyo", windows=[{"from": "18:02", "to": "18:03"}])
     add_overdue(cluster)
@@ -155,7 +150,6 @@ def test_window_limits_the_start_but_not_the_duration(cluster):
     assert requesting(cluster) == [("m", Call.MAINTENANCE, "ready")]
 
 
-@pytest.mark.requirement("MAINT-3")
 def test_wake_that_waits_for_its_circuit_does_not_boot_after_the_window(cluster):
     circuit = {"circuit": {"name": "rack"}}
     cluster.add_machine("slow", boot_seconds=100, slot=circuit)
@@ -168,7 +162,6 @@ def test_wake_that_waits_for_its_circuit_does_not_boot_after_the_window(cluster)
     assert record(cluster).failures == 0
 
 
-@pytest.mark.requirement("MAINT-3")
 def test_invalid_window_is_reported_and_wakes_nothing(cluster):
     enable(cluster, windows=[{"from": "9am", "to": "23:00"}])
     add_overdue(cluster)
@@ -211,7 +204,6 @@ BLOCKERS = {
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("MAINT-4")
 @pytest.mark.parametrize("blocker", BLOCKERS)
 @pytest.mark.matrix
 def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
@@ -225,7 +217,6 @@ def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("MAINT-4")
 @pytest.mark.parametrize("phase", ["booting", "ready"])
 def test_unclaim_is_not_undone(cluster, cli, phase):
     start_wake(cluster, phase, boot_seconds=20)
@@ -237,7 +228,6 @@ def test_unclaim_is_not_undone(cluster, cli, phase):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("MAINT-4")
 def test_shed_wake_is_repeated_and_is_no_failure(cluster):
     cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "10s"})
     start_wake(cluster)
@@ -250,7 +240,6 @@ def test_shed_wake_is_repeated_and_is_no_failure(cluster):
     assert (record(cluster).failures, record(cluster).off_since) == (0, START - timedelta(days=15))
 
 
-@pytest.mark.requirement("MAINT-6")
 @pytest.mark.parametrize("reboot_seconds", [20, pytest.param(1000, marks=pytest.mark.exhaustive)])
 def test_cordon_extends_the_wake_across_a_reboot(cluster, reboot_seconds):
     claim = start_wake(cluster, duration="10s")
@@ -272,7 +261,6 @@ def test_cordon_extends_the_wake_across_a_reboot(cluster, reboot_seconds):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("MAINT-6")
 @pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
 def test_cordon_extends_the_wake_for_at_most_a_day(cluster, node_objects):
     cluster.apply_group(nodeObjects=node_objects)
@@ -301,7 +289,6 @@ REQUESTS = {
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("MAINT-7")
 @pytest.mark.parametrize(
     ("source", "phase"),
     [
@@ -326,7 +313,6 @@ def test_request_takes_the_machine_over_without_a_power_command(cluster, cli, so
     cluster.until("the next machine is woken", lambda: cluster.power("next") == "up", within=30)
 
 
-@pytest.mark.requirement("MAINT-7")
 def test_wake_on_demand_keeps_a_machine_whose_pod_needs_it(cluster):
     cluster.apply_group(wakeOnDemand={})
     start_wake(cluster, duration="10s")
@@ -337,7 +323,6 @@ def test_wake_on_demand_keeps_a_machine_whose_pod_needs_it(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("MAINT-8")
 def test_autoscaler_sees_a_free_slot_and_cannot_remove_the_node(cluster):
     claim = start_wake(cluster)
     pool, scaler = cluster.provider()
@@ -349,7 +334,6 @@ def test_autoscaler_sees_a_free_slot_and_cannot_remove_the_node(cluster):
     assert cluster.refetch(claim).wants_machine
 
 
-@pytest.mark.requirement("MAINT-8")
 @pytest.mark.parametrize(("is_connected", "has_pod"), [(True, True), (True, False), (False, True)])
 @pytest.mark.matrix
 def test_machine_with_pods_is_left_to_a_connected_autoscaler(cluster, is_connected, has_pod):
@@ -369,7 +353,6 @@ def test_machine_with_pods_is_left_to_a_connected_autoscaler(cluster, is_connect
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("MAINT-9")
 def test_failed_boot_is_reported_until_a_boot_succeeds_and_delays_only_its_own_retry(cluster):
     enable(cluster, duration="10s")
     add_overdue(cluster, days=30, never_boots=True)
@@ -394,7 +377,6 @@ def test_failed_boot_is_reported_until_a_boot_succeeds_and_delays_only_its_own_r
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("MAINT-9")
 @pytest.mark.parametrize(("failures", "hours"), [(1, 12), (3, 48), (999, 336)])
 def test_retry_delay_doubles_up_to_the_off_time(cluster, failures, hours):
     enable(cluster)
@@ -407,7 +389,6 @@ def test_retry_delay_doubles_up_to_the_off_time(cluster, failures, hours):
     assert len(cluster.claims()) == 1
 
 
-@pytest.mark.requirement("MAINT-10")
 def test_dry_run_reports_only_the_first_wake_and_creates_no_claim(cluster):
     restart(cluster, dry_run=True)
     enable(cluster)
@@ -419,7 +400,6 @@ def test_dry_run_reports_only_the_first_wake_and_creates_no_claim(cluster):
     assert (cluster.condition(cluster.slot("a"), "Waiting"), cluster.claims()) == (None, [])
 
 
-@pytest.mark.requirement("MAINT-10")
 def test_dry_run_reports_no_wake_after_a_claim_that_expires_before_its_boot(cluster):
     cluster.kill_operator()
     enable(cluster)
@@ -432,7 +412,6 @@ def test_dry_run_reports_no_wake_after_a_claim_that_expires_before_its_boot(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("MAINT-1")
 @pytest.mark.parametrize("value", ["[]", "{", '{"offSince":"2900-01-01T00:00:00Z","failures":-1,"wasOn":[]}'])
 def test_invalid_record_is_replaced_and_is_removed_with_the_setting(cluster, value):
     enable(cluster)

@@ -25,7 +25,6 @@ def spec_of(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-118")
 def test_manual_claim_gets_no_default_request_time_or_deadline(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -39,7 +38,6 @@ def test_manual_claim_gets_no_default_request_time_or_deadline(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-80", "CLAIM-117")
 def test_claim_that_never_starts_fails_at_deadline_and_frees_slot(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -67,7 +65,6 @@ def test_claim_that_never_starts_fails_at_deadline_and_frees_slot(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-119")
 def test_no_deadline_condition_clears_when_deadline_is_set_or_boot_ends(cluster):
     cluster.add_machine("a")
     cluster.add_machine()
@@ -89,7 +86,6 @@ def test_no_deadline_condition_clears_when_deadline_is_set_or_boot_ends(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-108")
 def test_spec_change_updates_observed_generation(cluster):
     cluster.add_machine(boot_seconds=10)
     claim = cluster.claim_and_wait_until_ready()
@@ -104,7 +100,6 @@ def test_spec_change_updates_observed_generation(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-85", "STATE-57", "STATE-64")
 def test_boot_without_deadline_or_job_fails_as_stuck(cluster):
     """The claim has no deadline, its Job is deleted before it sends a command, and no node registers."""
     cluster.add_machine()
@@ -124,7 +119,6 @@ def test_boot_without_deadline_or_job_fails_as_stuck(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-87")
 def test_powered_off_machine_fails_ready_claim_after_its_provision_time(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready(max_node_provision_time=timedelta(minutes=25))
@@ -137,7 +131,6 @@ def test_powered_off_machine_fails_ready_claim_after_its_provision_time(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-43", "CLAIM-44")
 def test_claim_for_running_machine_waits_lock_timeout_and_gets_finalizer_before_ready(cluster):
     """The wait is needed because a power-off whose Job no longer exists may still be in progress."""
     cluster.add_machine(on=True, boot_seconds=10)
@@ -173,7 +166,6 @@ def has_finalizer(write):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-44")
 def test_automatic_adoption_does_not_wait_for_lock_timeout(cluster):
     cluster.apply_group(adoptRunningMachines=True)
     cluster.add_machine(on=True, boot_seconds=10)
@@ -186,7 +178,6 @@ def test_automatic_adoption_does_not_wait_for_lock_timeout(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-72")
 @pytest.mark.parametrize("created_last", ["slot", "group", "operator"])
 def test_unused_machine_stays_on_one_minute_after_slot_group_and_operator_exist(cluster, created_last):
     cluster.add_machine(
@@ -215,7 +206,6 @@ def test_unused_machine_stays_on_one_minute_after_slot_group_and_operator_exist(
     assert job_commands(cluster) == ["off"]
 
 
-@pytest.mark.requirement("CLAIM-86")
 def test_claim_for_missing_slot_fails_and_names_slot(cluster):
     claim = cluster.create_manual_claim("lost", "nowhere")
     cluster.run(5)
@@ -225,7 +215,6 @@ def test_claim_for_missing_slot_fails_and_names_slot(cluster):
     assert 'slot "nowhere" does not exist in namespace "lab"' in current.status.message
 
 
-@pytest.mark.requirement("CLAIM-168")
 def test_committed_claim_without_slot_needs_human_until_abandoned(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
@@ -250,7 +239,6 @@ def test_committed_claim_without_slot_needs_human_until_abandoned(cluster):
     cluster.until("collected", lambda: cluster.phase(claim) == "gone", within=300)
 
 
-@pytest.mark.requirement("CLAIM-124", "STATE-27")
 def test_finished_claim_with_foreign_finalizer_is_not_reconciled_repeatedly(cluster):
     claim = cluster.create_manual_claim("lost", "nowhere", ttlSecondsAfterFinished=120)
     keep = MergePatch({"metadata": {"finalizers": ["example.org/keep"]}})
@@ -263,7 +251,6 @@ def test_finished_claim_with_foreign_finalizer_is_not_reconciled_repeatedly(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-234")
 def test_paused_slot_is_skipped_by_scale_up_but_follows_manual_claims(cluster):
     cluster.add_machine("claimed", slot={"paused": True}, boot_seconds=10)
     cluster.add_machine("idle", slot={"paused": True}, boot_seconds=10)

@@ -58,7 +58,6 @@ def exhaust(cluster, **request):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-8", "HANDOVER-10")
 @pytest.mark.parametrize(("minutes", "boot_seconds"), [(13, 3), (18, 300), (40, 3)])
 def test_machine_that_returns_after_a_power_cut_is_claimed_and_never_powered_off(cluster, minutes, boot_seconds):
     cluster.add_machine(boot_seconds=3)
@@ -78,7 +77,6 @@ def test_machine_that_returns_after_a_power_cut_is_claimed_and_never_powered_off
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-10", "STORAGE-4")
 def test_machine_rejoins_after_a_network_partition_that_outlasts_its_claim(cluster):
     cluster.add_machine(boot_seconds=3)
     first = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
@@ -90,7 +88,6 @@ def test_machine_rejoins_after_a_network_partition_that_outlasts_its_claim(clust
     assert job_commands(cluster) == ["on", "on"]
 
 
-@pytest.mark.requirement("HANDOVER-9", "HANDOVER-12")
 def test_renewals_back_off_keep_counting_and_are_reported(cluster, capsys):
     exhaust(cluster)
     claims = sorted(cluster.claims(), key=lambda claim: claim.spec.requested_at)
@@ -111,7 +108,6 @@ def test_renewals_back_off_keep_counting_and_are_reported(cluster, capsys):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-9")
 def test_request_outlasts_the_cooldown_the_ttl_of_its_claim_and_a_closed_window(cluster):
     cluster.kill_operator()
     cluster.settings = cluster.settings.model_copy(update={"claim_ttl": 120.0, "exhausted_after": 400.0})
@@ -150,7 +146,6 @@ ENDINGS = {
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-11")
 @pytest.mark.parametrize("ending", ENDINGS)
 def test_request_ends_while_no_claim_is_active(cluster, ending):
     ENDINGS[ending](cluster, exhaust(cluster))
@@ -159,7 +154,6 @@ def test_request_ends_while_no_claim_is_active(cluster, ending):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-11")
 @pytest.mark.parametrize("state", ["pending", "ready"])
 def test_request_ends_when_its_claim_is_deleted_while_the_operator_is_down(cluster, state):
     cluster.add_machine(boot_seconds=3)
@@ -174,7 +168,6 @@ def test_request_ends_when_its_claim_is_deleted_while_the_operator_is_down(clust
     assert (request(cluster), active(cluster), cluster.power()) == (None, [], "off")
 
 
-@pytest.mark.requirement("HANDOVER-8")
 def test_claim_that_misses_its_deadline_while_the_operator_is_down_is_renewed(cluster):
     cluster.add_machine(boot_seconds=3)
     cluster.kill_operator()
@@ -184,7 +177,6 @@ def test_claim_that_misses_its_deadline_while_the_operator_is_down_is_renewed(cl
     cluster.until("on", lambda: cluster.power() == "up", within=60)
 
 
-@pytest.mark.requirement("HANDOVER-11")
 def test_autoscaler_cannot_cancel_a_manual_request(cluster):
     cluster.add_machine()
     claim = cluster.create_claim(call=Call.MANUAL)
@@ -198,7 +190,6 @@ def test_autoscaler_cannot_cancel_a_manual_request(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("HANDOVER-13")
 @pytest.mark.parametrize(
     "value", ["true", "[" * 5000, "the UID of a claim that had an end"], ids=["true", "junk", "uid"]
 )

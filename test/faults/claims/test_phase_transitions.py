@@ -45,7 +45,6 @@ def claim_and_writer(cluster):
     )
 
 
-@pytest.mark.requirement("CLAIM-78", "STATE-9", "STATE-72")
 def test_illegal_transition_writes_nothing_and_emits_no_event(cluster, claim_and_writer):
     claim, writer = claim_and_writer
     claim = writer.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
@@ -63,7 +62,6 @@ def test_illegal_transition_writes_nothing_and_emits_no_event(cluster, claim_and
     assert cluster.reason(claim) == "StartupJobFailed"
 
 
-@pytest.mark.requirement("CLAIM-107", "STATE-72")
 def test_conflicting_transition_emits_no_event(cluster, claim_and_writer):
     claim, writer = claim_and_writer
     cluster.client.patch(NodeClaim, "mine", "lab", MergePatch({"metadata": {"labels": {"example.org/changed": "1"}}}))
@@ -73,7 +71,6 @@ def test_conflicting_transition_emits_no_event(cluster, claim_and_writer):
     assert transition_events(cluster, claim) == []
 
 
-@pytest.mark.requirement("CLAIM-107", "CLAIM-127", "STATE-73", "STATE-87")
 def test_repeated_transition_writes_nothing_and_emits_no_event(cluster, claim_and_writer):
     claim, writer = claim_and_writer
     claim = writer.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
@@ -87,7 +84,6 @@ def test_repeated_transition_writes_nothing_and_emits_no_event(cluster, claim_an
     assert transition_events(cluster, claim) == ["ClaimBooting"]
 
 
-@pytest.mark.requirement("CLAIM-106", "STATE-75")
 def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(cluster, claim_and_writer):
     claim, writer = claim_and_writer
 
@@ -107,7 +103,6 @@ def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(c
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-61", "STATE-71", "STATE-75")
 def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -144,7 +139,6 @@ def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(clu
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-66", "STATE-68", "STATE-71", "STATE-141", "CLAIM-15", "CLAIM-94")
 @pytest.mark.parametrize(
     ("annotated_reason", "reason", "event"),
     [
@@ -171,7 +165,6 @@ def test_completed_claim_records_deletion_reason(cluster, annotated_reason, reas
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("STATE-32", "STATE-62", "STATE-85", "STATE-105", "STATE-111")
 def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster):
     """With this order, a crash after any write leaves either nothing or a recognizable startup."""
     cluster.add_machine()
@@ -209,7 +202,6 @@ def is_locked(body):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-113", "STATE-82")
 def test_changing_provision_time_does_not_affect_existing_claims(cluster):
     cluster.apply_group(maxNodeProvisionTime="20m")
     cluster.add_machine(join_refused=True)
@@ -228,7 +220,6 @@ def test_changing_provision_time_does_not_affect_existing_claims(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-79")
 def test_startup_that_nearly_uses_every_timeout_meets_deadline(cluster):
     """The Job takes 5 minutes, registration 90 seconds more, and readiness another 4 minutes."""
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
@@ -242,7 +233,6 @@ def test_startup_that_nearly_uses_every_timeout_meets_deadline(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-51", "CLAIM-80", "STATE-40", "STATE-64", "STATE-83")
 @pytest.mark.parametrize("phase", ["pending", "booting"])
 def test_overdue_claim_fails_and_late_machine_is_powered_off(cluster, phase):
     cluster.add_machine(boot_seconds=600 if phase == "booting" else 60)
@@ -277,7 +267,6 @@ class _PausedReconciler:
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-116", "STATE-86")
 def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -291,7 +280,6 @@ def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-127", "STATE-87", "STATE-88")
 def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster):
     """Two startups fail. The third succeeds and needs several shutdowns. The fourth is attempt 1."""
     cluster.add_machine()
@@ -318,7 +306,6 @@ def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-89", "STATE-150")
 def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
     """After a failed claim and a successful one, `lastClaim` has no field left from the failure."""
     cluster.add_machine()
@@ -345,7 +332,6 @@ def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-81", "STATE-41", "STATE-64", "STATE-91")
 def test_claim_over_attempt_limit_fails_without_creating_job(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", commands_sent=0, code=1)

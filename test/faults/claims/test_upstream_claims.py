@@ -16,7 +16,6 @@ def create(cluster, **spec):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-243")
 def test_manual_claim_with_increase_size_boots_and_can_be_scaled_down(cluster):
     cluster.add_machine(boot_seconds=5)
     reference = {"apiVersion": homelab.API_VERSION, "kind": "Node", "namespace": "lab", "name": "m", "uid": "earlier"}
@@ -40,7 +39,6 @@ def test_claims_of_cluster_autoscaler_record_requester_and_delta(cluster):
     assert recorded == [("cluster-autoscaler", 2)] * 2
 
 
-@pytest.mark.requirement("CLAIM-241", "CLAIM-242")
 @pytest.mark.parametrize(
     ("spec", "message"),
     [

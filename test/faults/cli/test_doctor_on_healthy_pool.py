@@ -68,7 +68,6 @@ def test_doctor_passes_throughout_a_power_cycle(cluster, power_control):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("IDLE-15")
 def test_pool_with_wake_on_demand_reports_nothing_about_cluster_autoscaler(cluster):
     def condition_types():
         cluster.run(700)

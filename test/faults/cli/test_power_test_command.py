@@ -105,7 +105,6 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("STORAGE-10")
 @pytest.mark.parametrize(("finalizers", "outcome"), [([], "deleted"), (["topolvm.io/node"], "kept")])
 def test_output_reports_before_drain_whether_node_object_is_deleted(adopted_cluster, capsys, finalizers, outcome):
     patch_metadata(adopted_cluster, CoreNode, "node-m", None, finalizers=finalizers)

@@ -19,7 +19,6 @@ from homelab_autoscaler.slot.remembered_node import RememberedNode
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff, WakeOutcome
 from kube_sandbox.kubelet.runtime import STOP_SECONDS
 
-pytestmark = pytest.mark.requirement("NODEMETA-20")
 SCHEDULABLE = "kubevirt.io/schedulable"
 PCI = "feature.node.kubernetes.io/pci-10de.present"
 GPU_CONTAINERS = [{"name": "c", "image": "app", "resources": {"limits": {GPU: "1"}}}]

@@ -88,7 +88,6 @@ def is_cordon(method, target, body):
     return method == "PATCH" and target.startswith("/api/v1/nodes/") and b'"unschedulable":true' in body
 
 
-@pytest.mark.requirement("IDLE-1", "IDLE-3")
 def test_machine_powers_off_after_its_last_pod_without_periodic_writes(cluster):
     claim = boot(cluster, "m")
     cluster.create_pod("task")
@@ -108,7 +107,6 @@ def test_machine_powers_off_after_its_last_pod_without_periodic_writes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-4")
 def test_pod_that_runs_between_two_plans_restarts_the_timeout(cluster):
     boot(cluster, "m")
     cluster.run(TIMEOUT / 2)
@@ -119,7 +117,6 @@ def test_pod_that_runs_between_two_plans_restarts_the_timeout(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("IDLE-4")
 def test_pod_that_finished_while_the_operator_was_down_restarts_the_timeout_from_its_end(cluster):
     boot(cluster, "m")
     cluster.kill_operator()
@@ -134,7 +131,6 @@ def test_pod_that_finished_while_the_operator_was_down_restarts_the_timeout_from
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-4")
 def test_small_jobs_delay_the_release_without_restarting_the_timeout(cluster):
     def run_job(name, seconds):
         spec = {"nodeName": "node-m", "restartPolicy": "Never", "containers": [{"name": "c", "image": "app"}]}
@@ -153,7 +149,6 @@ def test_small_jobs_delay_the_release_without_restarting_the_timeout(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("IDLE-18")
 def test_ignored_pod_neither_keeps_nor_wakes_the_machine(cluster):
     cluster.apply_group(wakeOnDemand={"ignorePods": [{"labelSelector": {"matchLabels": {"app": "web"}}}]})
     boot(cluster, "m")
@@ -162,7 +157,6 @@ def test_ignored_pod_neither_keeps_nor_wakes_the_machine(cluster):
     assert (cluster.commands(), nodes_in_use(cluster)) == (["on", "off"], [""])
 
 
-@pytest.mark.requirement("IDLE-18")
 @pytest.mark.parametrize("has_pdb", [False, True])
 @pytest.mark.matrix
 def test_ignored_pod_that_comes_back_during_the_drain_keeps_the_machine_only_with_a_pdb(cluster, has_pdb):
@@ -191,7 +185,6 @@ def is_cordoned(cluster):
     return cluster.node().spec.unschedulable
 
 
-@pytest.mark.requirement("IDLE-19")
 @pytest.mark.parametrize(
     ("end", "on_timeout"),
     [
@@ -215,7 +208,6 @@ def test_release_is_given_up_while_longhorn_keeps_its_pdb(cluster, end, on_timeo
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-19")
 def test_machine_powers_off_once_longhorn_removes_its_pdb(cluster):
     boot(cluster, "m")
     add_instance_manager(cluster)
@@ -225,7 +217,6 @@ def test_machine_powers_off_once_longhorn_removes_its_pdb(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=60, step=10)
 
 
-@pytest.mark.requirement("IDLE-19")
 @pytest.mark.slow
 def test_release_is_given_up_if_an_eviction_is_denied(cluster):
     boot(cluster, "m")
@@ -240,7 +231,6 @@ def test_release_is_given_up_if_an_eviction_is_denied(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-2")
 def test_pod_moves_once_another_node_has_room(cluster):
     claim = boot(cluster, "m")
     deploy(cluster)
@@ -251,7 +241,6 @@ def test_pod_moves_once_another_node_has_room(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-2")
 @pytest.mark.parametrize("allowed", [0, 1])
 def test_pod_moves_only_if_its_pdb_allows_it(cluster, allowed):
     claim = boot(cluster, "m")
@@ -266,7 +255,6 @@ def test_pod_moves_only_if_its_pdb_allows_it(cluster, allowed):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-9")
 def test_workload_that_comes_back_is_not_evicted_again(cluster):
     boot(cluster, "m")
     boot(cluster, "other", call=Call.MANUAL)
@@ -280,7 +268,6 @@ def test_workload_that_comes_back_is_not_evicted_again(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("IDLE-7")
 @pytest.mark.parametrize("moment", ["release", "cordon"])
 @pytest.mark.parametrize("watch", ["current", pytest.param("stalled", marks=pytest.mark.slow)])
 def test_pod_that_arrives_just_before_the_drain_keeps_the_machine(cluster, monkeypatch, moment, watch):
@@ -303,7 +290,6 @@ def test_pod_that_arrives_just_before_the_drain_keeps_the_machine(cluster, monke
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-7")
 def test_pod_that_the_cache_does_not_show_prevents_the_release(cluster, monkeypatch):
     claim = boot(cluster, "m")
     for running in cluster.operator.cache.watches:
@@ -314,7 +300,6 @@ def test_pod_that_the_cache_does_not_show_prevents_the_release(cluster, monkeypa
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-8")
 def test_busy_machine_is_handed_over_when_a_manual_claim_expires(cluster):
     boot(cluster, "m", call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=60))
     cluster.create_pod("task")
@@ -323,7 +308,6 @@ def test_busy_machine_is_handed_over_when_a_manual_claim_expires(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-8")
 @pytest.mark.parametrize("cause", ["user", "window"])
 def test_busy_machine_is_not_handed_over_against_a_user_or_a_schedule(cluster, cause):
     claim = boot(cluster, "m")
@@ -337,7 +321,6 @@ def test_busy_machine_is_not_handed_over_against_a_user_or_a_schedule(cluster, c
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-5")
 @pytest.mark.parametrize(
     ("pods", "kept"),
     [("All", {"manual"}), ("Pinned", {"manual", "adopted", "autoscaler"})],
@@ -353,7 +336,6 @@ def test_only_the_claims_that_belong_to_wake_on_demand_are_released(cluster, pod
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("IDLE-6")
 def test_machines_are_released_one_at_a_time_down_to_min_size(cluster):
     def draining():
         return [claim for claim in cluster.claims() if claim.deleting and not claim.status.shutdown_job_name]
@@ -373,7 +355,6 @@ def test_machines_are_released_one_at_a_time_down_to_min_size(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-6")
 def test_stuck_drain_delays_the_next_release_only_for_a_while(cluster):
     boot(cluster, "a")
     second = boot(cluster, "m")
@@ -386,7 +367,6 @@ def test_stuck_drain_delays_the_next_release_only_for_a_while(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-10")
 def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
     claim = boot(cluster, "m")
     annotate_node(cluster, "true")
@@ -397,7 +377,6 @@ def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-10")
 def test_freeze_postpones_the_release_until_its_end(cluster):
     boot(cluster, "m")
     until = cluster.time.now() + timedelta(seconds=2 * TIMEOUT)
@@ -406,7 +385,6 @@ def test_freeze_postpones_the_release_until_its_end(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-11")
 def test_scale_down_disabled_follows_the_mode_and_does_not_prevent_the_release(cluster):
     def is_disabled_with(pods):
         cluster.apply_group(wakeOnDemand={"pods": pods})
@@ -419,7 +397,6 @@ def test_scale_down_disabled_follows_the_mode_and_does_not_prevent_the_release(c
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-12")
 def test_claim_outlives_the_removal_of_wake_on_demand_only_while_it_is_needed(cluster):
     claim = boot(cluster, "m")
     cluster.create_pod("task")
@@ -432,7 +409,6 @@ def test_claim_outlives_the_removal_of_wake_on_demand_only_while_it_is_needed(cl
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("IDLE-3")
 @pytest.mark.parametrize("meanwhile", [{"pods": "Pinned"}, pytest.param(None, marks=pytest.mark.slow)])
 def test_timer_starts_again_when_a_claim_returns_to_wake_on_demand(cluster, meanwhile):
     claim = boot(cluster, "m", call=Call.INCREASE_SIZE)
@@ -443,7 +419,6 @@ def test_timer_starts_again_when_a_claim_returns_to_wake_on_demand(cluster, mean
     expect_release_after(cluster, TIMEOUT)
 
 
-@pytest.mark.requirement("IDLE-13")
 @pytest.mark.slow
 def test_machine_stays_on_while_pods_cannot_be_read(cluster):
     claim = boot(cluster, "m")
@@ -454,7 +429,6 @@ def test_machine_stays_on_while_pods_cannot_be_read(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("IDLE-14")
 def test_dry_run_announces_the_release_and_changes_no_claim(cluster):
     claim = boot(cluster, "m")
     cluster.create_pod("task")

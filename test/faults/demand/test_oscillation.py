@@ -22,7 +22,6 @@ def test_cron_job_with_pauses_just_below_the_idle_timeout_boots_one_machine_once
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("IDLE-17")
 def test_cron_job_with_pauses_above_the_idle_timeout_boots_one_machine_only_six_times():
     tasks, result = run_cron_job(IDLE_TIMEOUT + 4 * MINUTE, 3 * HOUR)
     assert [boot.machine for boot in result.boots] == ["a"] * 6

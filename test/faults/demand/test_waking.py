@@ -88,7 +88,6 @@ def test_booting_machine_is_filled_before_another_is_woken_up_to_max_size(cluste
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIT-9")
 def test_runners_with_anti_affinity_all_start_after_one_boot(cluster):
     add_pool(cluster, "abcd")
     runners = ["r1", "r2", "r3"]
@@ -102,7 +101,6 @@ def test_runners_with_anti_affinity_all_start_after_one_boot(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIT-9")
 def test_machine_is_woken_soon_after_the_repelling_pod_in_its_zone_is_gone(cluster):
     add_pool(cluster, "ab", nodeLabels={"zone": "attic"})
     add_pod(cluster, "db", metadata={"labels": {"app": "db"}})
@@ -316,7 +314,6 @@ def test_changing_templates_back_off_their_namespace_and_no_other(cluster):
     assert requested(cluster) == ["m"]
 
 
-@pytest.mark.requirement("IDLE-17")
 @pytest.mark.exhaustive
 def test_pods_from_ever_new_namespaces_stop_power_cycling_a_machine(cluster):
     add_pool(cluster)

@@ -81,7 +81,6 @@ def set_kill_switch(cluster):
 
 
 @pytest.mark.matrix
-@pytest.mark.requirement("DRAIN-7")
 @pytest.mark.parametrize(
     ("command", "change", "restarts"),
     [
@@ -106,7 +105,6 @@ def test_command_does_not_run_after_its_reason_has_ended(cluster, command, chang
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("DRAIN-8")
 def test_startup_stopped_by_a_freeze_is_repeated_for_the_same_claim(cluster):
     claim = stall_job(cluster, "on")
     freeze(cluster)
@@ -119,7 +117,6 @@ def test_startup_stopped_by_a_freeze_is_repeated_for_the_same_claim(cluster):
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("DRAIN-8", "DRAIN-9")
 @pytest.mark.parametrize(("uncordoned", "claimed"), [(False, True), (True, False)])
 def test_late_pod_stops_the_job_until_the_node_is_drained_again(cluster, uncordoned, claimed):
     claim = stall_job(cluster, "off", claimed=claimed)
@@ -139,7 +136,6 @@ def test_late_pod_stops_the_job_until_the_node_is_drained_again(cluster, uncordo
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("DRAIN-9")
 def test_removed_cordon_is_restored_without_stopping_the_job(cluster):
     stall_job(cluster, "off")
     (pod,) = job_pods(cluster)
@@ -150,7 +146,6 @@ def test_removed_cordon_is_restored_without_stopping_the_job(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("DRAIN-9", "DRAIN-10")
 def test_running_command_is_left_to_finish_and_late_pod_is_evicted(cluster):
     stall_job(cluster, "off", seconds=30, commands_sent=0)
     (pod,) = job_pods(cluster)
@@ -162,7 +157,6 @@ def test_running_command_is_left_to_finish_and_late_pod_is_evicted(cluster):
     assert cluster.get(Pod, pod.name).status.phase == "Succeeded"
 
 
-@pytest.mark.requirement("DRAIN-10")
 def test_job_counts_as_lost_if_the_operator_crashes_while_stopping_it(cluster):
     """The new process cannot know whether the container started, so the new claim must wait."""
     stall_job(cluster, "off")
@@ -177,7 +171,6 @@ def test_job_counts_as_lost_if_the_operator_crashes_while_stopping_it(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("DRAIN-7", "DRAIN-10")
 @pytest.mark.parametrize(
     ("command", "change", "write"),
     [("off", protect, 0), ("on", freeze, 1), ("off", protect, 2), ("on", freeze, 3), ("off", protect, 4)],

@@ -19,7 +19,6 @@ def delete_jobs(cluster, *, only_running=True):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-218", "STATE-156", "FAULT-75")
 def test_startup_job_deleted_while_running_neither_fails_claim_nor_reruns(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", hangs=True)
@@ -31,7 +30,6 @@ def test_startup_job_deleted_while_running_neither_fails_claim_nor_reruns(cluste
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-218", "STATE-156")
 def test_startup_job_deleted_before_power_on_fails_claim_at_deadline(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", commands_sent=0, hangs=True)
@@ -46,7 +44,6 @@ def test_startup_job_deleted_before_power_on_fails_claim_at_deadline(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-146", "FAULT-75", "STATE-154", "FIELD-110")
 @pytest.mark.parametrize("when", ["booting", "off"])
 def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
     cluster.add_machine()
@@ -68,7 +65,6 @@ def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-78")
 @pytest.mark.parametrize("when", ["boot", "shutdown"])
 def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
     cluster.add_machine()

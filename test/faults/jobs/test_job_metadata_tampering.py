@@ -60,7 +60,6 @@ def test_claim_becomes_ready_when_startup_job_is_modified(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("FIELD-117")
 @pytest.mark.parametrize(
     ("rewrite", "restarted"),
     [("labels", True), ("labels and owners", True)],

@@ -41,7 +41,6 @@ def crash_before_unsuspend(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-116")
 @pytest.mark.parametrize(
     ("interfere", "restarted", "shutdown_of"),
     [
@@ -75,7 +74,6 @@ def test_lost_shutdown_job_is_reported_and_not_retried_immediately(cluster, inte
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-114")
 def test_repeatedly_suspended_shutdown_runs_once_per_attempt(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -128,7 +126,6 @@ def test_startup_job_that_failed_and_vanished_is_reported_immediately(cluster):
     assert "was deleted before the operator saw its result" in found.status.message
 
 
-@pytest.mark.requirement("FIELD-115")
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
 @pytest.mark.matrix
 def test_job_unsuspended_by_another_actor_is_deleted_immediately(cluster, operation):

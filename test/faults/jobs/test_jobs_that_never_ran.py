@@ -24,7 +24,6 @@ def created_shutdown_jobs(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-77", "FIELD-4", "FIELD-169")
 def test_startup_with_missing_image_times_out_and_needs_no_shutdown(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", image_missing=True)
@@ -43,7 +42,6 @@ def test_startup_with_missing_image_times_out_and_needs_no_shutdown(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-77")
 def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", image_missing=True)
@@ -84,7 +82,6 @@ def test_force_deleted_running_pod_counts_as_having_run(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-169")
 def test_shutdown_job_that_never_ran_leaves_power_unknown(cluster):
     """The heartbeat has stopped, but a shutdown Job that never ran cannot confirm the power-off."""
     cluster.add_machine()

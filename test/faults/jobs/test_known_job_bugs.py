@@ -1,6 +1,6 @@
 """Power Jobs that lose their pod, never finish or have no safe node to run on.
 
-Reproduces bug reports of other projects. See "Jobs" in test/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "Jobs" in test/field-reports.md.
 """
 
 import pytest
@@ -12,7 +12,6 @@ from kube_sandbox.apiserver import Fault
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-73", "FIELD-111")
 @pytest.mark.parametrize("command", ["on", "off"])
 def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
     cluster.add_machine()
@@ -37,7 +36,6 @@ def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-217", "FAULT-74", "FIELD-112")
 def test_shutdown_job_never_runs_on_pool_node_even_without_alternative(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -52,7 +50,6 @@ def test_shutdown_job_never_runs_on_pool_node_even_without_alternative(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-83", "STATE-155", "FAULT-72", "FIELD-113")
 def test_operator_times_out_job_when_job_controller_is_down(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", hangs=True)

@@ -1,6 +1,6 @@
 """A user who can edit a slot must not gain privileges through its Jobs.
 
-Reproduces bug reports of other projects. See "Privilege escalation" in test/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "Privilege escalation" in test/field-reports.md.
 """
 
 import pytest
@@ -21,7 +21,6 @@ PRIVILEGED_FIELDS = {
 }
 
 
-@pytest.mark.requirement("FAULT-123", "FIELD-189")
 def test_privileged_pod_spec_fields_are_pruned(cluster):
     pods = ("startupPodSpec", "shutdownPodSpec", "reclaimPodSpec")
     body = cluster.slot_body("m")
@@ -32,7 +31,6 @@ def test_privileged_pod_spec_fields_are_pruned(cluster):
     assert [(pod, field) for pod in pods for field in PRIVILEGED_FIELDS if field in stored[pod]] == []
 
 
-@pytest.mark.requirement("FAULT-123")
 def test_host_path_and_csi_volume_sources_are_pruned(cluster):
     body = cluster.slot_body("m")
     volume = {"name": "v", "mountPath": "/v", "secretName": "bmc", "hostPath": {"path": "/"}, "csi": {"driver": "x"}}
@@ -43,7 +41,6 @@ def test_host_path_and_csi_volume_sources_are_pruned(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-135", "FIELD-190")
 def test_owner_references_do_not_set_block_owner_deletion(cluster):
     """With OwnerReferencesPermissionEnforcement, blockOwnerDeletion needs extra RBAC permissions."""
     cluster.add_machine()

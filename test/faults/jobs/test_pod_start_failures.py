@@ -49,7 +49,6 @@ def places_missing(message, cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-2")
 @pytest.mark.parametrize(
     ("command", "waiting", "reason"),
     [
@@ -79,7 +78,6 @@ def test_waiting_reason_is_reported_immediately_and_again_when_job_fails(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-3")
 def test_invalid_command_is_reported_with_container_runtime_error(cluster):
     claim = start_job(cluster, "on", kubelet_error=StartError("ipmitol: no such program"))
     cluster.run(8)
@@ -90,7 +88,6 @@ def test_invalid_command_is_reported_with_container_runtime_error(cluster):
     assert cluster.condition(cluster.slot(), "JobFailed") is None
 
 
-@pytest.mark.requirement("FIELD-2")
 def test_unschedulable_pod_is_reported_until_it_is_scheduled(cluster):
     cluster.add_machine()
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))

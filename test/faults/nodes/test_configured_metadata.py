@@ -52,7 +52,6 @@ def events(cluster, reason):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-14")
 def test_gate_applies_the_keys_before_it_uncordons_a_kept_node(cluster):
     cluster.apply_group(nodeObjects="Keep")
     power_off(cluster, boot(cluster), expect_node_deleted=False)
@@ -66,7 +65,6 @@ def test_gate_applies_the_keys_before_it_uncordons_a_kept_node(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-14")
 @pytest.mark.parametrize("state", ["running", "frozen", "reclaimed"])
 def test_drift_is_reverted_and_dropped_keys_are_removed(cluster, state):
     cluster.apply_group(nodeObjects="Keep")
@@ -86,7 +84,6 @@ def test_drift_is_reverted_and_dropped_keys_are_removed(cluster, state):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.requirement("NODEMETA-14")
 def test_taints_are_restored_only_while_the_claim_is_ready(cluster):
     def taints():
         return [taint.to_json() for taint in cluster.node().spec.taints if "/" not in taint.key]
@@ -107,7 +104,6 @@ def test_taints_are_restored_only_while_the_claim_is_ready(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("NODEMETA-14")
 def test_writes_slow_down_while_another_controller_reverts_a_label(cluster):
     boot(cluster, **SPEC)
     since = cluster.writes()[-1].revision
@@ -137,7 +133,6 @@ def test_dry_run_changes_no_keys(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-6")
 def test_dropped_key_is_not_restored_on_a_new_node(cluster):
     claim = boot(cluster, **SPEC)
     power_off(cluster, claim)
@@ -147,7 +142,6 @@ def test_dropped_key_is_not_restored_on_a_new_node(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("NODEMETA-15")
 def test_record_removes_the_keys_of_another_installation_but_no_reserved_key(cluster):
     boot(cluster)
     cluster.kill_operator()
@@ -178,7 +172,6 @@ def test_labels_of_a_missing_group_stay_until_the_group_drops_them(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-405")
 def test_stored_reserved_keys_are_skipped_with_one_warning(cluster):
     cluster.apply_group(nodeLabels={"node-restriction.kubernetes.io/trusted": "true"})
     claim = boot(
@@ -207,7 +200,6 @@ def test_taints_to_remove_stay_on_the_node(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("NODEMETA-17")
 def test_capacity_mismatch_is_reported_once_and_only_above_five_percent(cluster):
     def mismatch():
         return cluster.condition(cluster.slot(), SlotCondition.NODE_CAPACITY_MISMATCH)

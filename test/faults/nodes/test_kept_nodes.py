@@ -53,7 +53,6 @@ def assert_schedulable(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-5", "CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
 def test_machine_with_kept_node_has_time_for_slow_boot(cluster):
     power_off(cluster, boot(cluster))
     assert cluster.node().spec.unschedulable
@@ -68,7 +67,6 @@ def test_machine_with_kept_node_has_time_for_slow_boot(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-5")
 def test_claim_fails_if_machine_with_kept_node_does_not_boot(cluster):
     power_off(cluster, boot(cluster))
     cluster.make_unbootable("m")
@@ -78,7 +76,6 @@ def test_claim_fails_if_machine_with_kept_node_does_not_boot(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("STORAGE-7")
 @pytest.mark.parametrize("is_scaled_down", [False, True])
 @pytest.mark.matrix
 def test_kept_node_is_not_offered_until_user_removes_cordon(cluster, is_scaled_down):
@@ -94,7 +91,6 @@ def test_kept_node_is_not_offered_until_user_removes_cordon(cluster, is_scaled_d
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-7")
 @pytest.mark.parametrize("is_scaled_down", [False, True])
 def test_node_that_user_cordons_again_while_off_is_not_offered(cluster, is_scaled_down):
     claim = boot(cluster)
@@ -107,7 +103,6 @@ def test_node_that_user_cordons_again_while_off_is_not_offered(cluster, is_scale
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIT-5", "STORAGE-7")
 @pytest.mark.parametrize(
     ("generation", "is_cordoned_by_user"),
     [(Generation.V1_33, False), (Generation.V1_34_1, False), (Generation.V1_34_1, True)],
@@ -135,7 +130,6 @@ def test_tied_pod_wakes_machine_after_scale_down_unless_user_cordoned_it(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-11")
 def test_reclaimed_machine_that_owner_powers_on_is_not_marked_as_powered_off(cluster):
     power_off(cluster, boot(cluster))
     spec = {"slotRef": {"name": "m"}, "source": "Manual", "reason": "mine"}
@@ -146,7 +140,6 @@ def test_reclaimed_machine_that_owner_powers_on_is_not_marked_as_powered_off(clu
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-8")
 def test_pool_can_be_deleted_and_leaves_kept_node_usable(cluster):
     power_off(cluster, boot(cluster))
     cluster.client.delete(Group, "pool", "lab")
@@ -160,7 +153,6 @@ def test_pool_can_be_deleted_and_leaves_kept_node_usable(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-6")
 @pytest.mark.parametrize(
     ("generation", "powered_off_by"),
     [(Generation.V1_34_1, "user"), (Generation.V1_36, "operator")],

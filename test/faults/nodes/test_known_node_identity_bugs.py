@@ -1,7 +1,7 @@
 """Reused node names, and foreign or duplicate provider IDs.
 
 Reproduces bug reports of other projects. See "Provider IDs" and "Node identity" in
-test/requirements/field-reports.md.
+test/field-reports.md.
 """
 
 import pytest
@@ -16,7 +16,6 @@ from kube_sandbox.kubelet.node_agent import NodeSpec
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-210", "FIELD-21")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_machine_running_before_slot_exists_is_adopted_or_powered_off(cluster, adopt):
     cluster.apply_group(adoptRunningMachines=adopt)
@@ -39,7 +38,6 @@ def test_machine_running_before_slot_exists_is_adopted_or_powered_off(cluster, a
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-90", "FIELD-16")
 def test_unmanaged_node_has_no_group_and_does_not_block_scale_up(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -50,7 +48,6 @@ def test_unmanaged_node_has_no_group_and_does_not_block_scale_up(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-14")
 def test_instance_ids_match_node_provider_ids_and_resolve_to_group(cluster):
     cluster.add_machine("a", provider_id="k3s://node-a")
     cluster.add_machine("b")
@@ -66,7 +63,6 @@ def test_instance_ids_match_node_provider_ids_and_resolve_to_group(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-66", "FIELD-98")
 def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
     cluster.add_machine(join_refused=True)
     cluster.run_autoscaler(1, 1500)
@@ -77,7 +73,6 @@ def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-99")
 def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -94,7 +89,6 @@ def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-64", "FIELD-100")
 @pytest.mark.parametrize("keeps_node", [False, True])
 def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, keeps_node):
     cluster.apply_group(nodeObjects="Keep" if keeps_node else "Auto")
@@ -115,7 +109,6 @@ def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, keeps_no
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-103")
 def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
     cluster.add_machine()
     old = cluster.claim_and_wait_until_ready()
@@ -132,7 +125,6 @@ def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-183", "FIELD-106")
 @pytest.mark.parametrize("trigger", ["scale-down", "slot"])
 def test_node_is_deleted_only_after_machine_is_off(cluster, trigger):
     """Deleting a Node deletes its pods. If the machine were still on, a stateful pod could run twice."""
@@ -156,7 +148,6 @@ def test_node_is_deleted_only_after_machine_is_off(cluster, trigger):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-102", "FIELD-107")
 def test_claim_stays_ready_when_deleted_node_returns_within_grace_period(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -189,7 +180,6 @@ def _shared_id_condition(cluster, name):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-19")
 def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cluster):
     for name in ("a", "b"):
         cluster.add_machine(name, provider_id="vsphere://")

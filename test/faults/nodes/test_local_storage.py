@@ -78,7 +78,6 @@ STORAGE = {
 
 
 @pytest.mark.matrix
-@pytest.mark.requirement("STORAGE-1")
 @pytest.mark.parametrize("storage", STORAGE)
 def test_auto_keeps_only_node_with_local_storage(cluster, storage):
     add_storage, expected = STORAGE[storage]
@@ -89,7 +88,6 @@ def test_auto_keeps_only_node_with_local_storage(cluster, storage):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-1")
 @pytest.mark.parametrize(
     ("setting", "add_storage", "expected"),
     [("Keep", lambda _: None, (True, "PoolSetting")), ("Delete", add_driver, (False, "DeletedDespiteStorage"))],
@@ -104,7 +102,6 @@ def test_pool_setting_overrides_storage(cluster, setting, add_storage, expected)
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("STORAGE-2")
 @pytest.mark.parametrize("path", [".*/persistentvolumes", ".*/csinodes/.*"])
 def test_node_is_kept_if_storage_cannot_be_checked(cluster, path):
     deny_reads(cluster, path)
@@ -113,7 +110,6 @@ def test_node_is_kept_if_storage_cannot_be_checked(cluster, path):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-2")
 @pytest.mark.parametrize("value", ['{"reason":[],"detail":1}', "[" * 5000], ids=lambda text: text[:9])
 def test_unreadable_stored_answer_keeps_node(cluster, value):
     power_off(cluster, boot(cluster), lambda: cluster.annotate(cluster.slot(), {LocalStorage.annotation: value}))
@@ -121,7 +117,6 @@ def test_unreadable_stored_answer_keeps_node(cluster, value):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-3")
 def test_driver_that_deregisters_keeps_node_until_machine_has_run_without_it(cluster):
     claim = boot(cluster)
     add_driver(cluster)
@@ -138,7 +133,6 @@ def test_driver_that_deregisters_keeps_node_until_machine_has_run_without_it(clu
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-3")
 def test_volume_that_appears_during_drain_keeps_node_until_it_is_deleted(cluster):
     power_off(cluster, boot(cluster), lambda: add_volume(cluster))
     assert outcome(cluster) == (True, "PinnedVolume")
@@ -160,7 +154,6 @@ def recreate_slot(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("STORAGE-12")
 @pytest.mark.parametrize(("change", "reason"), [(replace_slot, "StorageDriver"), (recreate_slot, "StorageUnknown")])
 @pytest.mark.matrix
 def test_node_with_driver_survives_loss_of_stored_answer(cluster, change, reason):
@@ -175,7 +168,6 @@ def test_node_with_driver_survives_loss_of_stored_answer(cluster, change, reason
     assert cluster.node().uid == uid
 
 
-@pytest.mark.requirement("STORAGE-12")
 def test_node_with_driver_survives_replacement_of_slot_during_drain(cluster):
     claim = boot(cluster)
     add_driver(cluster)
@@ -184,7 +176,6 @@ def test_node_with_driver_survives_replacement_of_slot_during_drain(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-3")
 def test_change_from_keep_to_auto_while_off_keeps_node_with_storage(cluster):
     cluster.apply_group(nodeObjects="Keep")
     claim = boot(cluster)
@@ -196,7 +187,6 @@ def test_change_from_keep_to_auto_while_off_keeps_node_with_storage(cluster):
 
 
 @pytest.mark.matrix
-@pytest.mark.requirement("STORAGE-4")
 @pytest.mark.parametrize(
     ("setting", "prepare", "is_reused"),
     [

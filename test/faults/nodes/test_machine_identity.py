@@ -39,7 +39,6 @@ def boot_wrong_machine(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-101")
 def test_wrong_machine_neither_makes_claim_ready_nor_is_powered_off(cluster):
     claim = boot_wrong_machine(cluster)
     cluster.run(60)
@@ -143,7 +142,6 @@ def test_renamed_machine_does_not_pass_gate_while_its_old_node_looks_ready(clust
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-102")
 def test_cloned_machines_work_and_both_slots_report_shared_id(cluster):
     add_two_machines(cluster, a=IDENTITY_A, b=IDENTITY_A)
     first = cluster.claim_and_wait_until_ready("a")
@@ -238,7 +236,6 @@ def rotate_node_names(cluster, new_node_of):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-108")
 @pytest.mark.parametrize(
     "new_node_of", [{"a": "b", "b": "a"}, {"a": "b", "b": "c", "c": "a"}], ids=["swapped", "rotated"]
 )
@@ -269,7 +266,6 @@ def test_swapped_node_names_are_accepted_after_both_identities_are_cleared(clust
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-108")
 def test_wrong_machine_is_reported_once_its_old_node_becomes_unknown(cluster):
     add_two_machines(cluster)
     first = cluster.claim_and_wait_until_ready("a")

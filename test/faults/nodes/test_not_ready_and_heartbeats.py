@@ -49,7 +49,6 @@ def no_node_lifecycle_controller(monkeypatch):
     monkeypatch.setattr(NodeLifecycleController, "_mark_unknown", leave_unchanged)
 
 
-@pytest.mark.requirement("STATE-98", "FIELD-51")
 def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -80,7 +79,6 @@ def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(clust
     assert cluster.slot().status.phase == "ready"
 
 
-@pytest.mark.requirement("STATE-100", "FIELD-51")
 def test_not_ready_machine_is_drained_before_power_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -97,7 +95,6 @@ def test_not_ready_machine_is_drained_before_power_off(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.requirement("STATE-100")
 def test_pdb_blocks_drain_of_not_ready_machine_until_timeout(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -110,7 +107,6 @@ def test_pdb_blocks_drain_of_not_ready_machine_until_timeout(cluster):
     assert cluster.seconds - released_at >= 300, "the default drain timeout"
 
 
-@pytest.mark.requirement("STATE-98")
 def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -129,7 +125,6 @@ def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(
     assert "off, hung or disconnected" in cluster.refetch(claim).status.message
 
 
-@pytest.mark.requirement("STATE-98")
 def test_each_heartbeat_of_flapping_kubelet_resets_grace_period(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -152,7 +147,6 @@ def test_each_heartbeat_of_flapping_kubelet_resets_grace_period(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("STATE-101")
 def test_operator_restart_does_not_change_grace_period_for_missing_heartbeat(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -167,7 +161,6 @@ def test_operator_restart_does_not_change_grace_period_for_missing_heartbeat(clu
     assert cluster.settings.boot_window() <= cluster.seconds - detected_at <= cluster.settings.boot_window() + 31
 
 
-@pytest.mark.requirement("STATE-99")
 @pytest.mark.usefixtures("no_node_lifecycle_controller")
 def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(cluster):
     cluster.add_machine()
@@ -190,7 +183,6 @@ def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(clust
     assert cluster.node().condition("Ready").status == "False"
 
 
-@pytest.mark.requirement("STATE-99")
 def test_renewed_lease_counts_as_alive_without_node_status_updates(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -296,7 +288,6 @@ def test_leases_of_ready_and_off_machines_are_not_read(cluster):
     assert lease_requests == []
 
 
-@pytest.mark.requirement("STATE-99")
 def test_deleted_lease_is_not_missing_heartbeat_if_kubelet_recreates_it(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -308,7 +299,6 @@ def test_deleted_lease_is_not_missing_heartbeat_if_kubelet_recreates_it(cluster)
     assert cluster.condition(cluster.refetch(claim), "MachineObservedOff") is None
 
 
-@pytest.mark.requirement("FIELD-54")
 def test_new_claim_during_graceful_node_shutdown_waits_until_machine_is_off(cluster):
     cluster.add_machine(stop_seconds=40, announce_shutdown=True)
     first = cluster.claim_and_wait_until_ready()

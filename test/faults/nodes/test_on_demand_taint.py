@@ -111,7 +111,6 @@ def abandon_slot(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-18")
 def test_new_node_is_tainted_before_it_accepts_pods(cluster):
     cluster.apply_group(wakeOnDemand={"pods": "Pinned"})
     boot(cluster)
@@ -119,7 +118,6 @@ def test_new_node_is_tainted_before_it_accepts_pods(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-18")
 def test_readiness_gate_taints_kept_node_before_the_uncordon(cluster):
     cluster.apply_group(wakeOnDemand={"preferNoSchedule": False})
     power_off(cluster)
@@ -131,7 +129,6 @@ def test_readiness_gate_taints_kept_node_before_the_uncordon(cluster):
     assert_tainted_whenever_schedulable(cluster, since)
 
 
-@pytest.mark.requirement("NODEMETA-18")
 def test_machine_that_is_powered_on_manually_is_tainted_before_it_accepts_pods(cluster):
     cluster.add_machine(boot_seconds=5)
     cluster.run(5)
@@ -141,7 +138,6 @@ def test_machine_that_is_powered_on_manually_is_tainted_before_it_accepts_pods(c
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-18")
 def test_returned_machine_is_tainted_before_it_accepts_pods(cluster):
     reclaim(cluster)
     reclaims.return_machine(Actor(cluster.client, cluster.clock), cluster.slot())
@@ -153,7 +149,6 @@ def test_returned_machine_is_tainted_before_it_accepts_pods(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-18")
 @pytest.mark.parametrize("prepare", [boot, power_off])
 def test_removed_taint_is_restored_with_one_write(cluster, prepare):
     prepare(cluster)
@@ -169,7 +164,6 @@ def test_removed_taint_is_restored_with_one_write(cluster, prepare):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-18")
 def test_taint_is_neither_remembered_nor_in_the_template(cluster):
     boot(cluster)
     cluster.run(10)
@@ -178,7 +172,6 @@ def test_taint_is_neither_remembered_nor_in_the_template(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("NODEMETA-18")
 def test_machine_becomes_ready_if_the_taint_is_denied(cluster):
     def deny_taint(_request, body):
         if isinstance(body, dict) and TAINT in (body.get("spec", {}).get("taints") or ()):
@@ -190,7 +183,6 @@ def test_machine_becomes_ready_if_the_taint_is_denied(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-19")
 @pytest.mark.parametrize(
     ("prepare", "change"),
     [
@@ -212,14 +204,12 @@ def test_taint_is_removed_when_it_no_longer_applies(cluster, prepare, change):
     assert TAINT not in taints(cluster)
 
 
-@pytest.mark.requirement("NODEMETA-19")
 def test_taint_of_machine_that_is_off_does_not_block_deletion_of_its_group(cluster):
     lose_power(cluster)
     cluster.client.delete(Group, "pool", NAMESPACE)
     cluster.until("the Group is gone", lambda: cluster.get(Group, "pool") is None, within=60)
 
 
-@pytest.mark.requirement("NODEMETA-19")
 @pytest.mark.parametrize("is_tainted", [False, True])
 @pytest.mark.matrix
 def test_dry_run_does_not_change_the_taint(cluster, is_tainted):

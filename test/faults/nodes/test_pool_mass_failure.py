@@ -34,7 +34,6 @@ def slots_with_machine_gone(cluster, claims):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-219")
 def test_mass_failure_is_reported_and_clears_when_half_of_machines_return(cluster, outage_claims):
     assert "3 of 4 ready machines lost their heartbeat together" in mass_failure_condition(cluster).message
     assert cluster.reasons("pool").count("MassFailure") == 1
@@ -47,7 +46,6 @@ def test_mass_failure_is_reported_and_clears_when_half_of_machines_return(cluste
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-220")
 def test_suspect_pool_delays_and_staggers_claim_failures_but_not_user_requests(cluster, outage_claims):
     detected_at = cluster.seconds
     cluster.delete_claim(outage_claims["m0"])
@@ -82,7 +80,6 @@ def boot_and_cut_power(cluster, count):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-221", "FIELD-146")
 def test_remaining_machines_get_full_grace_period_when_half_return(cluster):
     claims = boot_and_cut_power(cluster, 6)
     cluster.until("suspect", lambda: mass_failure_condition(cluster))
@@ -99,7 +96,6 @@ def test_remaining_machines_get_full_grace_period_when_half_return(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.timeout(600)
-@pytest.mark.requirement("CLAIM-220", "FIELD-146")
 def test_claim_failures_are_staggered_despite_frequent_resyncs(cluster):
     claims = boot_and_cut_power(cluster, 5)
     cluster.until("suspect", lambda: mass_failure_condition(cluster))

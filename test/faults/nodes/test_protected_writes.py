@@ -51,7 +51,6 @@ def reclaim(cluster):
     cluster.client.create_json(NodeReclaim, body, NAMESPACE)
 
 
-@pytest.mark.requirement("SEC-401", "SEC-403", "SEC-404")
 @pytest.mark.parametrize(
     ("labels", "options"),
     [
@@ -83,7 +82,6 @@ def test_slot_claim_and_reclaim_write_nothing_to_a_protected_node(cluster, label
     assert job_commands(cluster) == []
 
 
-@pytest.mark.requirement("SEC-401")
 def test_operators_own_node_gets_no_labels_or_taints(cluster):
     configure(cluster, own_node="node-m", allow_control_plane=False)
     cluster.add_machine(boot_seconds=3, slot=GREEDY)
@@ -92,7 +90,6 @@ def test_operators_own_node_gets_no_labels_or_taints(cluster):
     assert "NodeProtected" in cluster.reasons("m")
 
 
-@pytest.mark.requirement("SEC-402")
 @pytest.mark.parametrize(("cause", "busy_with"), [("role", "drain"), ("name", "reclaim")])
 @pytest.mark.matrix
 def test_node_that_becomes_protected_loses_only_the_operators_cordon_and_taints(cluster, busy_with, cause):
@@ -116,7 +113,6 @@ def test_node_that_becomes_protected_loses_only_the_operators_cordon_and_taints(
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.requirement("SEC-401", "SEC-402")
 def test_cluster_api_backend_keeps_a_protected_node_and_ignores_a_forged_record():
     with CapiCluster() as cluster:
         cluster.start()
@@ -139,7 +135,6 @@ def test_cluster_api_backend_keeps_a_protected_node_and_ignores_a_forged_record(
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-407")
 def test_worker_that_registers_with_a_control_plane_marker_is_still_powered_off(cluster):
     cluster.add_machine(boot_seconds=3)
     for taints in ((), (ROLE_TAINT,)):
@@ -152,7 +147,6 @@ def test_worker_that_registers_with_a_control_plane_marker_is_still_powered_off(
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-408")
 def test_node_that_registers_again_without_a_claim_gets_the_restricted_label(cluster):
     cluster.add_machine(boot_seconds=3, slot={"killIfCommands": ["steam"]})
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
@@ -163,7 +157,6 @@ def test_node_that_registers_again_without_a_claim_gets_the_restricted_label(clu
     assert cluster.node().metadata.labels[names.LABEL_NAMESPACE] == NAMESPACE
 
 
-@pytest.mark.requirement("SEC-407")
 def test_reclaim_taints_a_node_that_has_no_room_for_another_annotation(cluster):
     cluster.add_machine(boot_seconds=3)
     cluster.claim_and_wait_until_ready()
@@ -175,7 +168,6 @@ def test_reclaim_taints_a_node_that_has_no_room_for_another_annotation(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-409")
 def test_mirror_pod_with_the_labels_of_a_job_does_not_block_another_machine(cluster):
     cluster.add_machine(boot_seconds=3)
     labels = {names.LABEL_NODE: "m", names.LABEL_JOB_TYPE: "shutdown"}
@@ -185,7 +177,6 @@ def test_mirror_pod_with_the_labels_of_a_job_does_not_block_another_machine(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-410")
 def test_node_with_a_restricted_label_is_kept_and_the_label_is_not_remembered(cluster):
     cluster.add_machine(boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
@@ -205,7 +196,6 @@ def test_only_an_ip_address_is_taken_from_a_kubelet(reported, used):
     assert CoreNode.from_json({"metadata": {"name": "n"}, "status": status}).internal_ip == used
 
 
-@pytest.mark.requirement("SEC-401")
 def test_only_the_node_writer_and_the_removal_of_a_reclaim_request_write_to_nodes():
     root = Path(homelab_autoscaler.__file__).parent
     writers = {

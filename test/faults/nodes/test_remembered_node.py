@@ -66,7 +66,6 @@ def power_cycle(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-1", "NODEMETA-2")
 def test_metadata_is_restored_before_node_is_ready_in_every_boot(cluster):
     adopt(cluster)
     for _ in range(2):
@@ -85,7 +84,6 @@ def test_metadata_is_restored_before_node_is_ready_in_every_boot(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-2", "NODEMETA-4")
 def test_deletion_and_readiness_gate_do_not_depend_on_memory_controller(cluster):
     adopt(cluster)
     with memory_controller_stalled(cluster):
@@ -98,7 +96,6 @@ def test_deletion_and_readiness_gate_do_not_depend_on_memory_controller(cluster)
     assert (labels.get("gpu"), labels.get("late")) == (None, "yes")
 
 
-@pytest.mark.requirement("NODEMETA-4")
 def test_stale_node_is_remembered_before_a_boot_deletes_it(cluster):
     adopt(cluster)
     old_uid = cluster.node().uid
@@ -112,7 +109,6 @@ def test_stale_node_is_remembered_before_a_boot_deletes_it(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-4")
 def test_node_is_kept_if_its_record_cannot_be_written(cluster):
     def deny_record(method, target, body):
         if RememberedNode.annotation.encode() in body:
@@ -128,7 +124,6 @@ def test_node_is_kept_if_its_record_cannot_be_written(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-3")
 def test_keys_removed_directly_after_restore_do_not_come_back(cluster):
     adopt(cluster)
     power_off(cluster)
@@ -151,7 +146,6 @@ def test_keys_removed_directly_after_restore_do_not_come_back(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-2")
 def test_node_that_registered_while_operator_was_down_gets_only_missing_keys(cluster):
     adopt(cluster)
     power_off(cluster)
@@ -165,7 +159,6 @@ def test_node_that_registered_while_operator_was_down_gets_only_missing_keys(clu
     assert user_metadata(cluster) == (LABELS | {"gpu": "no"}, ANNOTATIONS, [TAINT])
 
 
-@pytest.mark.requirement("NODEMETA-2")
 def test_machine_powered_on_manually_during_a_freeze_is_restored(cluster):
     adopt(cluster)
     power_off(cluster)
@@ -176,7 +169,6 @@ def test_machine_powered_on_manually_during_a_freeze_is_restored(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-3")
 def test_key_removed_from_kept_node_while_machine_is_off_stays_removed(cluster):
     adopt(cluster)
     cluster.apply_group(nodeObjects="Keep")
@@ -190,7 +182,6 @@ def test_key_removed_from_kept_node_while_machine_is_off_stays_removed(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-5")
 @pytest.mark.parametrize(
     ("ids", "is_same"),
     [((IDS[0], OTHER_IDS[1]), True), ((OTHER_IDS[0], IDS[1]), False)],
@@ -208,7 +199,6 @@ def test_only_the_same_machine_gets_the_metadata(cluster, ids, is_same):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-6")
 def test_keys_from_spec_and_temporary_keys_are_not_restored(cluster):
     waiting = {"key": "example.com/waiting", "effect": "NoSchedule"}
     cluster.apply_group(nodeLabels={"tier": "lab"}, nodeTaints=[TAINT], nodeReadinessTaints=[waiting])
@@ -226,7 +216,6 @@ def test_keys_from_spec_and_temporary_keys_are_not_restored(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("NODEMETA-7")
 def test_annotation_that_does_not_fit_is_reported_and_the_rest_is_restored(cluster):
     adopt(cluster)
     edit_node(cluster, annotations={"example.com/huge": "x" * 100_000})
@@ -239,7 +228,6 @@ def test_annotation_that_does_not_fit_is_reported_and_the_rest_is_restored(clust
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("NODEMETA-8")
 def test_heartbeat_annotation_causes_no_writes_and_its_last_value_is_restored(cluster):
     adopt(cluster)
     for beat in range(8):
@@ -253,7 +241,6 @@ def test_heartbeat_annotation_causes_no_writes_and_its_last_value_is_restored(cl
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-9")
 def test_forged_record_cannot_reclaim_or_protect_a_machine_without_the_policy(cluster):
     cluster.add_machine(boot_seconds=3.0, slot={"killIfCommands": ["steam"]})
     forged = {
@@ -270,7 +257,6 @@ def test_forged_record_cannot_reclaim_or_protect_a_machine_without_the_policy(cl
     power_off(cluster)
 
 
-@pytest.mark.requirement("NODEMETA-9")
 def test_unreadable_record_is_reported_and_rebuilt(cluster):
     adopt(cluster)
     cluster.annotate(cluster.slot(), {RememberedNode.annotation: "[" * 10_000})
@@ -280,7 +266,6 @@ def test_unreadable_record_is_reported_and_rebuilt(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-11", "NODEMETA-12")
 def test_template_keeps_gpu_through_a_short_boot_and_forgets_a_removed_one(cluster):
     def template():
         view = cluster.provider()[0].view("pool")

@@ -38,7 +38,6 @@ def annotations_during_claim(cluster, call):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-223")
 def test_annotation_is_removed_when_autoscaler_claims_kept_node(suspending_cluster):
     assert annotations_during_claim(suspending_cluster, Call.MANUAL) == {DISABLED, SET_BY_OPERATOR}
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == set()
@@ -46,7 +45,6 @@ def test_annotation_is_removed_when_autoscaler_claims_kept_node(suspending_clust
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-223")
 def test_annotation_set_by_user_is_kept(suspending_cluster):
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == set()
     user_patch = MergePatch({"metadata": {"annotations": {DISABLED: "true"}}})
@@ -55,7 +53,6 @@ def test_annotation_set_by_user_is_kept(suspending_cluster):
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == {DISABLED}
 
 
-@pytest.mark.requirement("SCHEDULE-25")
 def test_schedule_disables_scale_down_for_autoscaler_claim(suspending_cluster):
     suspending_cluster.claim_and_wait_until_ready(call=Call.INCREASE_SIZE)
     assert scale_down_annotations(suspending_cluster) == set()

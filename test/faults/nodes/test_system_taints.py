@@ -11,7 +11,6 @@ def usable_condition(cluster, machine="m"):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-18")
 @pytest.mark.parametrize("started_by", ["boot", "adopted"])
 def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_id(cluster, started_by):
     cluster.apply_group(adoptRunningMachines=started_by == "adopted")
@@ -41,7 +40,6 @@ def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_i
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-49")
 def test_provider_uses_claim_id_until_node_has_provider_id_then_accepts_both(cluster):
     CloudController(cluster, after=60)
     cluster.add_machine(taints=(UNINITIALIZED_TAINT,))
@@ -70,7 +68,6 @@ def test_provider_uses_claim_id_until_node_has_provider_id_then_accepts_both(clu
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-28")
 def test_startup_waits_while_node_network_is_unavailable(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
@@ -87,7 +84,6 @@ def test_startup_waits_while_node_network_is_unavailable(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-47")
 def test_network_loss_on_ready_node_is_reported_without_power_command(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -117,7 +113,6 @@ def test_new_node_with_disk_pressure_becomes_ready(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-29")
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute"])
 def test_pool_waits_for_cilium_taint_with_either_effect_by_default(cluster, effect):
     taint = {"key": "node.cilium.io/agent-not-ready", "value": "true", "effect": effect}

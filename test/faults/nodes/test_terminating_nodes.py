@@ -35,7 +35,6 @@ def leave_terminating_node(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-105")
 def test_startup_waits_until_terminating_node_is_gone(cluster):
     leave_terminating_node(cluster)
     claim = cluster.create_claim()
@@ -68,7 +67,6 @@ def test_waiting_for_terminating_node_causes_no_writes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-48")
 def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer(cluster):
     leave_terminating_node(cluster)
     claim = cluster.create_claim()
@@ -124,7 +122,6 @@ def test_claim_does_not_become_ready_while_node_is_terminating(cluster, node_out
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-48")
 def test_terminating_node_of_ready_claim_is_reported_and_machine_stays_on(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -141,7 +138,6 @@ def test_terminating_node_of_ready_claim_is_reported_and_machine_stays_on(cluste
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-109")
 def test_slot_with_terminating_node_is_chosen_last_for_scale_up(cluster):
     leave_terminating_node(cluster)
     cluster.add_machine("z", slot={"pricing": {"hourlyRate": "9"}})

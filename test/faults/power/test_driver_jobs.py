@@ -57,7 +57,6 @@ def shutdown_jobs(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-158")
 @pytest.mark.parametrize("code", [CREDENTIALS_CODE, ExitCode.UNREACHABLE])
 def test_startup_that_sent_no_command_reports_reason_and_needs_no_shutdown(redfish_cluster, code):
     script_driver_result(redfish_cluster, "on", code, "the BMC refuses them: check the Secret")
@@ -95,7 +94,6 @@ def test_machine_that_boots_despite_an_error_reply_is_powered_off_again(
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-158")
 @pytest.mark.parametrize("pod_exists", [True, False])
 def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfish_cluster, pod_exists):
     """Only the pod of a finished Job can prove that no command was sent."""
@@ -199,7 +197,6 @@ def retarget_slot(cluster, configured_with, action):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": patch}))
 
 
-@pytest.mark.requirement("STATE-157")
 @pytest.mark.parametrize(
     ("configured_with", "action", "killed"),
     [("driver", "on", False), ("driver", "off", True), ("script", "on", True), ("script", "off", False)],
@@ -260,7 +257,6 @@ def request_probe(cluster, value):
     cluster.client.patch(Node, "m", "lab", patch)
 
 
-@pytest.mark.requirement("FIELD-2")
 def test_probe_reports_why_its_pod_cannot_start(redfish_cluster):
     redfish_cluster.set_power_script("query", "m", image_missing=True)
     request_probe(redfish_cluster, "1")
@@ -413,7 +409,6 @@ def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, k
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-14")
 def test_login_can_be_checked_during_a_freeze_without_a_power_command(redfish_cluster):
     until = format_time(redfish_cluster.time.now() + timedelta(hours=1))
     redfish_cluster.annotate(redfish_cluster.get(Group, "pool"), {Freeze.annotation: until})

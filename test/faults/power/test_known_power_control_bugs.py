@@ -1,7 +1,7 @@
 """Power commands that are ignored, repeated, delayed or wrongly reported as successful.
 
 Reproduces bug reports of other projects. See "Observed power state", "Conflicting power commands" and "Wake-on-LAN and
-BMCs" in test/requirements/field-reports.md.
+BMCs" in test/field-reports.md.
 """
 
 from datetime import datetime, timedelta
@@ -14,7 +14,6 @@ from homelab_autoscaler.runtime.errors import TransportError
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-182", "STATE-38", "STATE-137", "FAULT-46", "FIELD-46")
 def test_machine_is_not_considered_off_when_power_off_is_only_accepted(cluster):
     cluster.add_machine(stop_seconds=65)
     claim = cluster.claim_and_wait_until_ready()
@@ -31,7 +30,6 @@ def test_machine_is_not_considered_off_when_power_off_is_only_accepted(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-82", "FAULT-71", "FIELD-47")
 @pytest.mark.parametrize(
     ("command", "script", "firmware"),
     [
@@ -70,7 +68,6 @@ def test_exit_code_and_observed_power_state_decide_the_result(cluster, command, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-27", "FIELD-50")
 def test_unreadable_node_is_not_considered_off_or_deleted(cluster):
     """The power state is derived from the API server, so API errors must not change it."""
     cluster.add_machine()
@@ -91,7 +88,6 @@ def _fail_writes_and_lease_reads(method, target, _body):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-55")
 def test_slot_reports_needs_human_when_shutdown_script_keeps_failing(cluster):
     cluster.add_machine()
     cluster.claim_and_wait_until_ready()
@@ -106,7 +102,6 @@ def test_slot_reports_needs_human_when_shutdown_script_keeps_failing(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-70", "FIELD-56")
 def test_boots_that_fail_immediately_back_off(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", commands_sent=1, code=1)
@@ -118,7 +113,6 @@ def test_boots_that_fail_immediately_back_off(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-62", "STATE-59", "STATE-159", "FIELD-57")
 def test_claim_created_during_shutdown_waits_without_using_an_attempt(cluster):
     cluster.add_machine(stop_seconds=20)
     first = cluster.claim_and_wait_until_ready()
@@ -145,7 +139,6 @@ def assert_jobs_never_overlap(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-41", "STATE-31", "FAULT-47", "FIELD-60")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_manually_started_machine_is_drained_before_power_off(cluster, adopt):
     cluster.apply_group(adoptRunningMachines=adopt)
@@ -165,7 +158,6 @@ def test_manually_started_machine_is_drained_before_power_off(cluster, adopt):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-61")
 def test_claim_becomes_ready_when_machine_is_started_manually_during_boot(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", commands_sent=0)
@@ -181,7 +173,6 @@ def test_claim_becomes_ready_when_machine_is_started_manually_during_boot(cluste
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-62")
 def test_repeated_wake_packets_count_as_one_attempt(cluster):
     cluster.add_machine(power_on="lie")
     cluster.set_power_script("on", "m", commands_sent=4, seconds=40)
@@ -194,7 +185,6 @@ def test_repeated_wake_packets_count_as_one_attempt(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-91", "FAULT-45", "FIELD-49", "FIELD-63")
 def test_another_slot_is_used_when_machine_does_not_wake(cluster):
     cluster.add_machine("a", slot={"pricing": {"hourlyRate": "0.01"}})
     cluster.add_machine("b", slot={"pricing": {"hourlyRate": "0.02"}})
@@ -212,7 +202,6 @@ def test_another_slot_is_used_when_machine_does_not_wake(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-83", "CLAIM-148", "FAULT-69", "FIELD-64")
 def test_hanging_bmc_does_not_delay_other_slots(cluster):
     cluster.add_machine("a")
     cluster.add_machine("b")

@@ -9,7 +9,7 @@ from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.device_conflicts import PowerDevices, SharedDevices
 
-pytestmark = [pytest.mark.faults, pytest.mark.requirement("FAULT-145")]
+pytestmark = pytest.mark.faults
 
 FAST = {"boot_seconds": 2, "stop_seconds": 1}
 

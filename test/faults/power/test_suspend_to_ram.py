@@ -55,7 +55,6 @@ def release_and_wait_for_sleep(cluster, claim):
     cluster.until("asleep", lambda: is_asleep(cluster), step=0.5)
 
 
-@pytest.mark.requirement("STATE-118")
 def test_resumed_machine_reuses_its_node_object(suspend_cluster):
     cluster = suspend_cluster
     seen = set()
@@ -80,7 +79,6 @@ def test_resumed_machine_reuses_its_node_object(suspend_cluster):
     assert cluster.slot().status.last_claim.attempt == 1
 
 
-@pytest.mark.requirement("STATE-123")
 def test_suspended_machine_is_reported_off_and_causes_no_writes(suspend_cluster):
     cluster = suspend_cluster
     claim = cluster.claim_and_wait_until_ready()
@@ -97,7 +95,6 @@ def test_suspended_machine_is_reported_off_and_causes_no_writes(suspend_cluster)
     assert observed.reason == "Off", "still Off after the shutdown Job was garbage collected"
 
 
-@pytest.mark.requirement("STATE-119", "FIELD-53")
 @pytest.mark.parametrize(("delay", "manual_claim"), [(0, False), (0, True), (38, True), (121, False)])
 def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster, delay, manual_claim):
     cluster = suspend_cluster
@@ -118,7 +115,6 @@ def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster
     assert cluster.power() == "up"
 
 
-@pytest.mark.requirement("STATE-118")
 @pytest.mark.parametrize("stop_seconds", [0, 65])
 def test_slow_suspend_does_not_trigger_second_shutdown_job(suspend_cluster, stop_seconds):
     cluster = suspend_cluster
@@ -130,7 +126,6 @@ def test_slow_suspend_does_not_trigger_second_shutdown_job(suspend_cluster, stop
     wait_ready_and_assert_awake(cluster, cluster.create_claim())
 
 
-@pytest.mark.requirement("STATE-120")
 @pytest.mark.parametrize(("delay", "restarted"), [(1, False), (60, True), (400, False)])
 def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster, delay, restarted):
     cluster = suspend_cluster
@@ -146,7 +141,6 @@ def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster
     assert cluster.phase(claim) == "gone"
 
 
-@pytest.mark.requirement("STATE-121")
 def test_manually_suspended_machine_keeps_claim_if_it_resumes_within_grace_period(suspend_cluster):
     cluster = suspend_cluster
     claim = cluster.claim_and_wait_until_ready()
@@ -171,7 +165,6 @@ def test_claim_for_manually_suspended_machine_ignores_stale_node_status(suspend_
     assert job_commands(cluster) == ["on", "on"]
 
 
-@pytest.mark.requirement("STATE-119", "FIELD-53")
 @pytest.mark.parametrize("seconds_left", [14, 25, 39])
 def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cluster, seconds_left):
     """A claim for a running machine waits one lock timeout. The machine suspends just before that ends."""
@@ -188,7 +181,6 @@ def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cl
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.requirement("STATE-119")
 def test_claim_fails_despite_stale_node_status_if_machine_does_not_resume(suspend_cluster):
     cluster = suspend_cluster
     first = cluster.claim_and_wait_until_ready()
@@ -204,7 +196,6 @@ def test_claim_fails_despite_stale_node_status_if_machine_does_not_resume(suspen
     assert cluster.refetch(third).status.attempt == 2
 
 
-@pytest.mark.requirement("STATE-120")
 def test_drain_timeout_ignores_start_time_left_by_previous_drain(suspend_cluster):
     cluster = suspend_cluster
     claim = cluster.claim_and_wait_until_ready()
@@ -239,7 +230,6 @@ def test_machine_that_loses_power_while_suspended_reboots_with_same_node(suspend
     assert new_boot_id != boot_id
 
 
-@pytest.mark.requirement("STATE-125")
 def test_machine_whose_node_was_deleted_during_sleep_fails_claim_and_is_suspended(suspend_cluster):
     """A resumed kubelet does not register again, so the claim fails. The machine must not stay on."""
     cluster = suspend_cluster
@@ -281,7 +271,6 @@ def is_suspended(cluster):
     return suspended_status(cluster) == "True" if cluster.keeps_node else cluster.node() is None
 
 
-@pytest.mark.requirement("STATE-122")
 def test_sleep_mode_decides_whether_node_object_is_kept(sleep_mode_cluster):
     cluster = sleep_mode_cluster
     nodes = set()
@@ -296,7 +285,6 @@ def test_sleep_mode_decides_whether_node_object_is_kept(sleep_mode_cluster):
     assert job_commands(cluster) == ["on", "off"] * 2
 
 
-@pytest.mark.requirement("STATE-122")
 def test_manual_suspend_and_resume_converge_to_requested_state(sleep_mode_cluster):
     cluster = sleep_mode_cluster
     claim = cluster.claim_and_wait_until_ready()

@@ -83,7 +83,6 @@ def cut_power(cluster, name="m"):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-1", "UPS-3", "UPS-6")
 def test_power_cut_sheds_past_pdb_and_restores_manual_claim_with_its_expiry(cluster):
     expires_at = (cluster.time.now() + timedelta(hours=3)).replace(microsecond=0)
     claim = boot(cluster, expires_at=expires_at, requested_by="ada")
@@ -105,7 +104,6 @@ def test_power_cut_sheds_past_pdb_and_restores_manual_claim_with_its_expiry(clus
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("UPS-2")
 def test_pending_claim_waits_on_battery_beyond_its_deadline(cluster):
     cluster.apply_group(ups={"shedAfter": "1h"})
     cluster.add_machine(**FAST)
@@ -119,7 +117,6 @@ def test_pending_claim_waits_on_battery_beyond_its_deadline(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("UPS-4")
 def test_shed_pool_accepts_no_claims_and_offers_autoscaler_nothing(cluster):
     cluster.apply_group(minSize=1)
     boot(cluster, Call.INCREASE_SIZE)
@@ -136,7 +133,6 @@ def test_shed_pool_accepts_no_claims_and_offers_autoscaler_nothing(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-5")
 @pytest.mark.parametrize("is_started", [True, False])
 def test_shedding_does_not_skip_schedule_window(cluster, is_started):
     cluster.add_machine(**FAST)
@@ -151,7 +147,6 @@ def test_shedding_does_not_skip_schedule_window(cluster, is_started):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-3")
 def test_shedding_forces_drain_in_progress(cluster):
     claim = boot(cluster)
     protect_pod(cluster)
@@ -163,7 +158,6 @@ def test_shedding_forces_drain_in_progress(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-3")
 @pytest.mark.parametrize("cause", ["never used", "keepFor", "return grace"])
 def test_shedding_powers_off_machine_that_is_kept_on_without_claim(cluster, cause):
     if cause == "return grace":
@@ -184,7 +178,6 @@ def test_shedding_powers_off_machine_that_is_kept_on_without_claim(cluster, caus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-5")
 def test_boot_in_progress_is_shed_without_counting_as_failure(cluster):
     cluster.add_machine(boot_seconds=60, stop_seconds=1)
     cluster.create_claim(call=Call.MANUAL)
@@ -197,7 +190,6 @@ def test_boot_in_progress_is_shed_without_counting_as_failure(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-3")
 def test_shedding_retries_shutdown_that_was_paused_after_failures(cluster):
     claim = boot(cluster)
     cluster.set_power_script("off", "m", commands_sent=0, code=1)
@@ -209,7 +201,6 @@ def test_shedding_retries_shutdown_that_was_paused_after_failures(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-9")
 @pytest.mark.parametrize("power", ["up", "off"])
 def test_claim_is_restored_if_pool_resumes_at_once_during_drain(cluster, power):
     cluster.apply_group(ups={"resumeAfter": "0s"})
@@ -231,7 +222,6 @@ def reclaim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-7")
 @pytest.mark.parametrize("cause", ["reclaimed", "owner", "protected", "dry run"])
 def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
     if cause == "owner":
@@ -258,7 +248,6 @@ def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-7")
 def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
     claim = boot(cluster)
     cluster.annotate(group(cluster), {Freeze.annotation: format_time(cluster.time.now() + timedelta(seconds=70))})
@@ -270,7 +259,6 @@ def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
     assert cluster.condition(group(cluster), "UpsBlocked") is None
 
 
-@pytest.mark.requirement("UPS-6")
 @pytest.mark.matrix
 @pytest.mark.parametrize("moment", ["off", "draining", "operator down"])
 def test_unclaim_discards_shed_claim_without_permission_to_patch_slot(cluster, moment):
@@ -302,7 +290,6 @@ def test_dry_run_reports_shedding(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-6")
 def test_adopted_claims_are_restored_with_boot_spacing(cluster):
     cluster.apply_group(adoptRunningMachines=True, bootSpacing="1m")
     for name in "mn":
@@ -318,7 +305,6 @@ def test_adopted_claims_are_restored_with_boot_spacing(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-6")
 @pytest.mark.parametrize("cause", ["kill switch", "expiry", "reclaim", "closed window", "forged source"])
 def test_shed_claim_is_not_restored(cluster, cause):
     boot(
@@ -344,7 +330,6 @@ def test_shed_claim_is_not_restored(cluster, cause):
     assert not requesting(cluster)
 
 
-@pytest.mark.requirement("UPS-9")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("lost_power", "bios"),
@@ -381,7 +366,6 @@ def test_machine_gets_no_needless_power_cycle_after_total_outage(cluster, lost_p
     assert cluster.node().spec.unschedulable is not True
 
 
-@pytest.mark.requirement("UPS-5", "UPS-9")
 @pytest.mark.matrix
 @pytest.mark.parametrize("shed_after", ["1m", "1h"])
 def test_claims_return_if_battery_ran_out_before_shedding(cluster, shed_after):
@@ -420,7 +404,6 @@ def test_failing_shutdown_is_retried_with_pauses_and_claim_returns(cluster, powe
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("UPS-5")
 def test_repeated_shedding_is_not_flapping_or_mass_failure(cluster):
     for name in "mno":
         boot(cluster, name=name)
@@ -434,7 +417,6 @@ def test_repeated_shedding_is_not_flapping_or_mass_failure(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("UPS-8")
 @pytest.mark.parametrize("ending", ["annotation", "spec removed"])
 def test_pool_last_seen_on_battery_is_shed_until_user_ends_it(cluster, ending):
     boot(cluster)

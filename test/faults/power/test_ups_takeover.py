@@ -17,7 +17,7 @@ from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.ups.state import resume_annotation
 from kube_sandbox.kubelet.runtime import READY_SECONDS
 
-pytestmark = [pytest.mark.faults, pytest.mark.requirement("UPS-9")]
+pytestmark = pytest.mark.faults
 
 CALLS = {
     "pod": Call.WAKE_ON_DEMAND,

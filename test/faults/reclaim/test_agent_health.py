@@ -57,7 +57,6 @@ def nodes_in_metric(cluster):
     return [sample.labels["node"] for sample in families["homelab_autoscaler_node_agent_not_ready"].samples]
 
 
-@pytest.mark.requirement("AGENT-1")
 @pytest.mark.usefixtures("claim")
 def test_config_map_is_restored(cluster):
     overwritten = {"data": {CONFIG_KEY: "match_commands = []"}}
@@ -72,7 +71,6 @@ def test_config_map_is_restored(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("AGENT-3", "AGENT-4")
 @pytest.mark.usefixtures("claim")
 def test_missing_pod_is_reported_after_its_start_time_until_a_pod_is_ready(cluster):
     cluster.run(60)
@@ -89,7 +87,6 @@ def test_missing_pod_is_reported_after_its_start_time_until_a_pod_is_ready(clust
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("AGENT-3", "AGENT-4")
 @pytest.mark.matrix
 @pytest.mark.parametrize("ending", ["power off", "reclaim"])
 def test_image_pull_error_is_reported_while_the_machine_needs_an_agent(cluster, claim, ending):
@@ -109,7 +106,6 @@ def test_image_pull_error_is_reported_while_the_machine_needs_an_agent(cluster, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("AGENT-3")
 def test_agent_that_is_not_installed_or_not_allowed_is_reported(cluster):
     cluster.add_machine(slot={"killIfCommands": ["steam"]}, boot_seconds=3.0)
     cluster.claim_and_wait_until_ready()
@@ -120,7 +116,6 @@ def test_agent_that_is_not_installed_or_not_allowed_is_reported(cluster):
     assert reported(cluster).reason == "NodeProtected"
 
 
-@pytest.mark.requirement("AGENT-3")
 def test_cluster_api_machine_without_ready_agent_is_reported():
     with CapiCluster() as cluster:
         cluster.start()

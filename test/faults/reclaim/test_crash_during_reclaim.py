@@ -85,7 +85,6 @@ def crash_at_write(cluster, number, done):
     return crashed
 
 
-@pytest.mark.requirement("RECLAIM-25")
 def test_reclaim_of_scheduled_machine_completes_after_crash_at_any_write(cluster):
     """Each round reclaims and returns the machine, and crashes one write later than the previous round."""
     cluster.add_machine(slot={"killIfCommands": ["steam"]})

@@ -18,7 +18,7 @@ from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = [pytest.mark.faults, pytest.mark.requirement("OWNER-17")]
+pytestmark = pytest.mark.faults
 
 OWNED = {"killIfCommands": ["steam"]}
 ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}

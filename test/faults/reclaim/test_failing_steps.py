@@ -105,7 +105,6 @@ def missing_slot_results(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-58", "RECLAIM-59")
 @pytest.mark.parametrize(
     ("step", "failure"),
     [
@@ -137,7 +136,6 @@ def test_failing_step_blocks_only_its_own_result_and_recovers(workstation, step,
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("RECLAIM-58")
 @pytest.mark.parametrize(("step", "condition"), [("list pods", "PodsGone"), ("patch node", "Cordoned")])
 @pytest.mark.matrix
 def test_failed_step_is_not_reported_as_done(workstation, step, condition):
@@ -149,7 +147,6 @@ def test_failed_step_is_not_reported_as_done(workstation, step, condition):
     assert conditions[condition] == conditions["Ready"] == ("False", "StepFailed")
 
 
-@pytest.mark.requirement("RECLAIM-59")
 def test_leave_job_waits_for_power_job_that_cannot_be_deleted(workstation):
     cluster = workstation
     cluster.set_power_script("off", "m", seconds=60, commands_sent=0)
@@ -176,7 +173,6 @@ def missing_capi_results(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-58", "RECLAIM-59")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("step", "failure"),
@@ -233,7 +229,6 @@ ENDINGS = {
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-60")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("ending", "failure"), [("return", "server error"), ("force delete", "forbidden"), ("slot deletion", "forbidden")]
@@ -250,7 +245,6 @@ def test_rejected_removal_of_reclaim_taint_is_retried_with_backoff(reclaimed, en
     assert reclaimed.commands() == ["on"]
 
 
-@pytest.mark.requirement("RECLAIM-61")
 @pytest.mark.matrix
 @pytest.mark.parametrize(("ending", "protection"), [("return", "operator"), ("force delete", "control plane")])
 def test_node_that_became_protected_is_uncordoned_on_return(reclaimed, ending, protection):

@@ -1,7 +1,7 @@
 """Forced pod removal on nodes with attached storage. Runs on virtual time.
 
 Reproduces bug reports of other projects. See "Forced pod deletion and storage" in
-test/requirements/field-reports.md.
+test/field-reports.md.
 """
 
 import json
@@ -44,7 +44,6 @@ def record_pod_deletes(cluster, pod):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-20", "FIELD-182", "FIELD-183")
 def test_reclaim_does_not_force_detach_volumes_or_taint_node_out_of_service(cluster):
     cluster.add_machine(slot={"killIfCommands": ["steam"]})
     cluster.claim_and_wait_until_ready()
@@ -65,7 +64,6 @@ def test_reclaim_does_not_force_detach_volumes_or_taint_node_out_of_service(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-183")
 def test_pod_is_force_deleted_ten_seconds_after_grace_period_when_kubelet_hangs(cluster):
     cluster.add_machine(slot={"killIfCommands": ["steam"]})
     cluster.claim_and_wait_until_ready()
@@ -80,7 +78,6 @@ def test_pod_is_force_deleted_ten_seconds_after_grace_period_when_kubelet_hangs(
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-185")
 def test_stale_ready_condition_is_ignored_after_power_loss_during_drain(cluster):
     cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine()
@@ -101,7 +98,6 @@ def test_stale_ready_condition_is_ignored_after_power_loss_during_drain(cluster)
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-19")
 def test_force_delete_delay_is_configurable(cluster):
     cluster.settings = cluster.settings.model_copy(update={"eject_force_after": 2.0})
     cluster.restart()

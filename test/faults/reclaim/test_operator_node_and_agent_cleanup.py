@@ -48,7 +48,6 @@ def run_operator_on_machine(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-21")
 @pytest.mark.usefixtures("claim")
 def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster):
     run_operator_on_machine(cluster)
@@ -62,7 +61,6 @@ def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster):
     assert cluster.get(NodeReclaim, "m").status.phase == "Held"
 
 
-@pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.parametrize(
     "makes_host_unusable",
     [
@@ -85,7 +83,6 @@ def test_reclaim_request_is_rejected_on_only_node_that_can_run_operator(cluster,
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.usefixtures("claim")
 def test_manual_reclaim_of_operator_node_waits_for_another_schedulable_node(cluster):
     patch_node(cluster, "host", spec={"unschedulable": True})
@@ -99,7 +96,6 @@ def test_manual_reclaim_of_operator_node_waits_for_another_schedulable_node(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-18")
 def test_reclaim_cuts_short_grace_period_of_already_evicted_pod(cluster, claim):
     create_pod(cluster, "slow", stop_seconds=600, terminationGracePeriodSeconds=600)
     cluster.delete_claim(claim)
@@ -109,7 +105,6 @@ def test_reclaim_cuts_short_grace_period_of_already_evicted_pod(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-32")
 def test_agent_config_is_deleted_with_its_node(cluster, claim):
     assert agent_config_map(cluster) is not None
     cluster.delete_claim(claim)
@@ -118,7 +113,6 @@ def test_agent_config_is_deleted_with_its_node(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-32")
 @pytest.mark.usefixtures("claim")
 @pytest.mark.parametrize("crash_after_write_to", ["/nodes/node-m", "/configmaps/"])
 def test_agent_config_and_label_are_removed_despite_operator_crash(cluster, crash_after_write_to):

@@ -97,7 +97,6 @@ def restart_and_delete_schedule(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-1", "OWNER-2")
 @pytest.mark.parametrize(
     ("end_claim", "boot_seconds"),
     [
@@ -126,7 +125,6 @@ def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-2")
 def test_reclaim_waits_for_pod_disruption_budget_during_drain(cluster):
     claim = open_window_on_owners_machine(cluster)
     cluster.create_pod("work")
@@ -138,7 +136,6 @@ def test_reclaim_waits_for_pod_disruption_budget_during_drain(cluster):
     assert [pod.name for pod in cluster.pods()] == ["work"]
 
 
-@pytest.mark.requirement("OWNER-1")
 @pytest.mark.parametrize("cascade_first", [False, True])
 @pytest.mark.matrix
 def test_owners_machine_stays_on_when_its_slot_is_deleted(cluster, cascade_first):
@@ -183,7 +180,6 @@ def force_during_drain(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-3")
 @pytest.mark.parametrize(
     "end_claim", [unclaim, force_delete, kill_switch, kill_switch_during_drain, force_during_drain]
 )
@@ -198,7 +194,6 @@ def test_explicit_request_powers_off_owners_machine_only_once(cluster, end_claim
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-4")
 @pytest.mark.parametrize("interruption", ["reboot", "reclaim"])
 def test_machine_that_operator_powered_on_is_powered_off_after_interruption(cluster, interruption):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
@@ -222,7 +217,6 @@ def test_machine_that_operator_powered_on_is_powered_off_after_interruption(clus
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("OWNER-4")
 @pytest.mark.parametrize("by_user", [True, False], ids=["return", "schedule-enabled"])
 def test_only_users_return_allows_power_off_of_owners_machine(cluster, by_user):
     cluster.add_machine(slot=OWNED, boot_seconds=3, on=True)
@@ -247,7 +241,6 @@ def shut_down_workstation(cluster, method, **behaviour):
 
 
 @pytest.mark.matrix
-@pytest.mark.requirement("OWNER-5", "OWNER-6")
 @pytest.mark.parametrize(
     ("suspends", "method", "pause", "boot_seconds"),
     [
@@ -281,7 +274,6 @@ def test_power_on_soon_after_shutdown_is_reclaimed_at_once(cluster, suspends, me
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-5")
 @pytest.mark.parametrize(
     ("method", "suspends", "pause"), [("redfish", True, 5), ("script", False, 5), ("script", True, 200)]
 )
@@ -300,7 +292,6 @@ def test_power_on_while_operator_is_down_is_reclaimed(cluster, method, suspends,
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-7")
 def test_suspend_directly_after_a_resume_is_not_taken_for_a_wake(cluster):
     cluster.apply_group(nodeObjects="Keep")
     shut_down_workstation(cluster, "script", boot_seconds=3, suspends=True)
@@ -314,7 +305,6 @@ def test_suspend_directly_after_a_resume_is_not_taken_for_a_wake(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-7")
 def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
@@ -327,7 +317,6 @@ def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-5")
 def test_power_on_after_shutdown_job_that_reported_failure_is_reclaimed(cluster):
     """An SSH script often fails because the machine closes the connection."""
     cluster.set_power_script("off", "m", code=255)
@@ -342,7 +331,6 @@ def test_power_on_after_shutdown_job_that_reported_failure_is_reclaimed(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-5")
 @pytest.mark.parametrize("end", ["scale-down", "MachineGone"])
 def test_power_on_while_shutdown_of_dead_machine_is_delayed_is_reclaimed(cluster, end):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
@@ -387,7 +375,6 @@ def node_registers_before_job_is_unsuspended(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-8")
 @pytest.mark.parametrize(
     "claim_after_owner", [device_reports_on, node_registers_before_job_starts, node_registers_before_job_is_unsuspended]
 )
@@ -401,7 +388,6 @@ def test_machine_that_owner_powered_on_just_before_startup_is_left_on(cluster, c
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("OWNER-1", "OWNER-8")
 def test_failed_readiness_gate_leaves_owners_machine_on(cluster):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
     slot = {**OWNED, **POWER_METHODS["redfish"]}
@@ -420,7 +406,6 @@ def test_failed_readiness_gate_leaves_owners_machine_on(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-1")
 @pytest.mark.parametrize("end", ["window closes", "MachineGone"])
 def test_owners_machine_without_heartbeat_gets_no_shutdown(cluster, end):
     """The owner may have started another operating system."""
@@ -436,7 +421,6 @@ def test_owners_machine_without_heartbeat_gets_no_shutdown(cluster, end):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-4")
 def test_owners_next_power_cycle_belongs_to_operator(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3, on=True)
     cluster.until("reclaimed", lambda: is_left_to_owner(cluster), step=5)

@@ -67,7 +67,6 @@ def test_schedule_that_is_enabled_during_ejection_is_not_disabled_again(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-17", "RECLAIM-30")
 def test_reclaim_request_empties_node_and_leaves_machine_on(workstation):
     cluster = workstation
     claim = cluster.claim_and_wait_until_ready()
@@ -85,7 +84,6 @@ def test_reclaim_request_empties_node_and_leaves_machine_on(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-29", "RECLAIM-40")
 def test_returned_machine_can_be_claimed_without_power_cycle(workstation):
     cluster = workstation
     cluster.claim_and_wait_until_ready()
@@ -103,7 +101,6 @@ def test_returned_machine_can_be_claimed_without_power_cycle(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-23", "RECLAIM-24")
 def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstation):
     cluster = workstation
     windows = [{"from": "09:00", "to": "09:30"}, {"from": "09:45", "to": "18:00"}]
@@ -136,7 +133,6 @@ def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstatio
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-41")
 def test_repeated_reclaims_delay_each_return_longer(workstation):
     """The first return is immediate, the second waits one minute and the third waits two minutes."""
     cluster = workstation
@@ -157,7 +153,6 @@ def test_repeated_reclaims_delay_each_return_longer(workstation):
     assert 110 <= return_delays[2] < 135
 
 
-@pytest.mark.requirement("RECLAIM-53")
 def test_return_is_counted_despite_operator_crash(workstation):
     cluster = workstation
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -276,7 +271,6 @@ def reclaim_while_powering_off(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-7", "RECLAIM-36")
 @pytest.mark.parametrize(
     "reclaim_in_phase",
     [
@@ -326,7 +320,6 @@ def has_reclaim_request(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-26")
 def test_repeated_requests_reuse_same_reclaim(workstation):
     cluster = workstation
     cluster.claim_and_wait_until_ready()
@@ -347,7 +340,6 @@ def test_repeated_requests_reuse_same_reclaim(workstation):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-50")
 def test_request_during_return_reclaims_machine_again(workstation):
     cluster = workstation
     cluster.claim_and_wait_until_ready()
@@ -367,7 +359,6 @@ def test_request_during_return_reclaims_machine_again(workstation):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-9")
 def test_request_with_invalid_time_or_reason_is_still_honored(workstation):
     cluster = workstation
     cluster.claim_and_wait_until_ready()
@@ -393,7 +384,6 @@ def test_request_with_invalid_time_or_reason_is_still_honored(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-8")
 def test_request_missing_from_cache_still_prevents_power_off(workstation):
     cluster = workstation
     claim = cluster.claim_and_wait_until_ready()
@@ -408,7 +398,6 @@ def test_request_missing_from_cache_still_prevents_power_off(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-38")
 def test_deleting_slot_during_reclaim_leaves_machine_on_and_node_clean(workstation):
     cluster = workstation
     cluster.claim_and_wait_until_ready()
@@ -425,7 +414,6 @@ def test_deleting_slot_during_reclaim_leaves_machine_on_and_node_clean(workstati
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-27")
 def test_deleting_schedule_during_ejection_keeps_machine_reclaimed(cluster):
     cluster.add_machine()
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, killIfCommands=["steam"])
@@ -442,7 +430,6 @@ def test_deleting_schedule_during_ejection_keeps_machine_reclaimed(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-29")
 def test_recreated_node_of_reclaimed_machine_is_cordoned_and_tainted(workstation):
     cluster = workstation
     cluster.claim_and_wait_until_ready()
@@ -477,7 +464,6 @@ def test_power_job_created_after_reclaim_is_deleted(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-11")
 def test_request_on_control_plane_node_is_rejected_and_removed(workstation):
     cluster = workstation
     claim = cluster.claim_and_wait_until_ready()
@@ -492,7 +478,6 @@ def test_request_on_control_plane_node_is_rejected_and_removed(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-31")
 def test_agent_is_enabled_only_while_machine_can_be_reclaimed(workstation):
     cluster = workstation
     cluster.create_namespace(names.AGENT_NAMESPACE)
@@ -517,7 +502,6 @@ def test_agent_is_enabled_only_while_machine_can_be_reclaimed(workstation):
     assert not is_agent_enabled()
 
 
-@pytest.mark.requirement("RECLAIM-40")
 @pytest.mark.parametrize("keep_disabled", [False, True])
 @pytest.mark.matrix
 def test_cli_reclaims_and_returns_machine_with_its_schedule(workstation, monkeypatch, capsys, keep_disabled):
@@ -544,7 +528,6 @@ def test_cli_reclaims_and_returns_machine_with_its_schedule(workstation, monkeyp
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-28")
 @pytest.mark.parametrize(("code", "runs", "status"), [(0, 1, "True"), (1, 3, "False")])
 @pytest.mark.matrix
 def test_leave_job_runs_on_reclaim_and_is_tried_up_to_three_times(cluster, code, runs, status):
@@ -563,7 +546,6 @@ def test_leave_job_runs_on_reclaim_and_is_tried_up_to_three_times(cluster, code,
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-54", "RECLAIM-55")
 def test_manual_power_off_ends_power_button_reclaim(workstation):
     cluster = workstation
     cluster.run(5)
@@ -579,7 +561,6 @@ def test_manual_power_off_ends_power_button_reclaim(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-57")
 def test_agent_request_upgrades_power_button_reclaim_and_disables_schedule(workstation):
     cluster = workstation
     cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "18:00"}]})
@@ -596,7 +577,6 @@ def test_agent_request_upgrades_power_button_reclaim_and_disables_schedule(works
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-56")
 @pytest.mark.parametrize("ready", [True, False])
 def test_machine_powered_on_manually_before_window_stays_on_after_it(workstation, ready):
     """This also holds for a NotReady node: its kubelet is alive, so the owner may be using the machine."""

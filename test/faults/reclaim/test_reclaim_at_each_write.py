@@ -118,7 +118,6 @@ def verify_reclaim_and_return(cluster, injector):
         assert sent_after_return or cluster.node() is None
 
 
-@pytest.mark.requirement("CLAIM-89", "CLAIM-144", "RECLAIM-7", "SCHEDULE-35", "FAULT-68")
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.__name__)
 def test_reclaim_at_any_write_stops_further_power_commands(scenario):
     writes = run_with_reclaim(scenario).writes

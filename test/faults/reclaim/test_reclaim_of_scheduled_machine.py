@@ -72,7 +72,6 @@ def enter_shutting_down(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-22")
 @pytest.mark.parametrize(
     "enter_phase", [enter_waiting, enter_active, enter_shutting_down], ids=lambda enter_phase: enter_phase.__name__
 )
@@ -94,7 +93,6 @@ def test_reclaim_disables_schedule_immediately_in_every_phase(workstation, enter
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-48")
 def test_schedule_enabled_outside_window_waits_for_next_window(workstation):
     cluster = workstation
     create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:03"}, {"from": "09:20", "to": "18:00"}]})
@@ -147,7 +145,6 @@ def test_schedule_records_node_name_before_reclaim_has_a_status(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-6")
 def test_request_annotation_other_than_true_is_ignored(workstation):
     cluster = workstation
     claim = cluster.claim_and_wait_until_ready()
@@ -159,7 +156,6 @@ def test_request_annotation_other_than_true_is_ignored(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-16")
 def test_request_does_not_affect_other_machines(workstation):
     cluster = workstation
     cluster.add_machine("other", slot={"killIfCommands": ["steam"]})
@@ -173,7 +169,6 @@ def test_request_does_not_affect_other_machines(workstation):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-42")
 def test_delayed_return_is_reported_in_scheduled_condition(workstation):
     cluster = workstation
     create_schedule_and_wait(cluster)
@@ -192,7 +187,6 @@ def test_delayed_return_is_reported_in_scheduled_condition(workstation):
     ] == ["ReturnBackoff"]
 
 
-@pytest.mark.requirement("SCHEDULE-26")
 def test_window_of_schedule_that_does_not_own_slot_does_not_end_reclaim(workstation):
     cluster = workstation
     cluster.apply_schedule(schedule={"windows": [{"from": "17:00", "to": "18:00"}]})
@@ -205,7 +199,6 @@ def test_window_of_schedule_that_does_not_own_slot_does_not_end_reclaim(workstat
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-3")
 def test_invalid_stored_pattern_is_left_out_of_agent_config(cluster):
     cluster.create_namespace(names.AGENT_NAMESPACE)
     cluster.add_machine(slot={"killIfCommands": ["argv: ", "steam"]})

@@ -35,7 +35,6 @@ def has_reclaimed_taint(cluster):
     return any(taint.key == names.TAINT_RECLAIMED for taint in cluster.node().spec.taints)
 
 
-@pytest.mark.requirement("RECLAIM-51")
 @pytest.mark.parametrize(
     "slot", [{}, {"killIfCommands": ["steam"]}], ids=["without killIfCommands", "with killIfCommands"]
 )
@@ -56,7 +55,6 @@ def test_force_deleting_reclaim_returns_machine_normally(cluster, slot):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-37")
 def test_removed_reclaim_finalizer_is_restored(cluster):
     boot_and_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
@@ -67,7 +65,6 @@ def test_removed_reclaim_finalizer_is_restored(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-37")
 def test_machine_stays_reclaimed_when_node_object_is_deleted(cluster):
     boot_and_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
@@ -78,7 +75,6 @@ def test_machine_stays_reclaimed_when_node_object_is_deleted(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-52")
 def test_suspended_leave_job_does_not_block_return_of_machine(cluster):
     """The operator crashes before it unsuspends the leave Job, and the owner returns the machine."""
     cluster.set_power_script("leave", "m", commands_sent=0, code=0)

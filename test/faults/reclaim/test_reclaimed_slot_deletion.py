@@ -50,7 +50,6 @@ def is_everything_deleted(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-103", "FIELD-131")
 @pytest.mark.parametrize(
     ("prepare_machine", "first", "gap_seconds"),
     [
@@ -80,7 +79,6 @@ def test_slot_and_reclaim_are_both_removed_in_any_order_and_machine_state(cluste
     assert cluster.node() is None or not cluster.node().spec.unschedulable
 
 
-@pytest.mark.requirement("CLAIM-103")
 def test_reclaim_orphaned_by_crash_is_deleted_after_restart(cluster):
     cluster.add_machine()
     running(cluster)
@@ -100,7 +98,6 @@ def test_reclaim_orphaned_by_crash_is_deleted_after_restart(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("CLAIM-103", "RECLAIM-39")
 def test_reclaim_created_before_its_slot_waits_for_slot(cluster):
     create_reclaim(cluster)
     cluster.run(20)
@@ -114,7 +111,6 @@ def test_reclaim_created_before_its_slot_waits_for_slot(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-102")
 def test_machine_reclaimed_after_claim_failed_stays_on_for_return_grace_period(cluster):
     cluster.add_machine(taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
     claim = cluster.create_claim()

@@ -10,7 +10,7 @@ from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.slot.freeze import Freeze
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-1"), pytest.mark.exhaustive]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.exhaustive]
 
 
 def restore_after_an_hour(cluster, backup):

@@ -6,7 +6,7 @@ from harness.manager import LEASE_NAME
 
 from homelab_api.core import Lease
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(180), pytest.mark.requirement("OPS-3")]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 
 
 def force_leader_change(harness, first):
@@ -34,7 +34,6 @@ STARTUP_STEPS = {
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-64", "FAULT-5", "FAULT-33")
 @pytest.mark.parametrize(
     ("step", "answered"),
     [
@@ -69,7 +68,6 @@ SHUTDOWN_STEPS = {
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-64", "FAULT-33", "FIELD-86")
 @pytest.mark.parametrize(
     ("step", "answered"),
     [
@@ -96,7 +94,6 @@ def test_leader_change_during_shutdown_causes_one_power_off(machine_harness, ste
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-108", "FAULT-34", "FIELD-85")
 def test_operators_with_separate_leases_send_no_duplicate_commands(make_machine_harness, settings_with):
     """With two installations, only locks, deterministic names and uncached checks prevent duplicates."""
     harness = make_machine_harness(settings=settings_with(lock_timeout=3, power_off_wait=5))

@@ -14,7 +14,7 @@ from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.wake_backoff import TemplateBackoff, WakeBackoff
 
-pytestmark = [pytest.mark.faults, pytest.mark.requirement("FIELD-144")]
+pytestmark = pytest.mark.faults
 
 YEAR = timedelta(days=365)
 FAST = {"boot_seconds": 10, "stop_seconds": 1}

@@ -27,8 +27,6 @@ def test_boot_with_kill_error_or_shuffle_gives_same_result_as_clean_run():
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-1", "FAULT-2", "CLAIM-65", "STATE-11", "STATE-124", "FIELD-79")
-@pytest.mark.requirement("UPS-9", "SCHEDULE-35", "SCHEDULE-50", "RECLAIM-25")
 @pytest.mark.parametrize("feature", ["schedules", "sleep", "maintenance", "reclaims", "ups"])
 @pytest.mark.matrix(short=3)
 def test_kill_in_a_feature_gives_same_result_as_clean_run(feature):
@@ -41,7 +39,6 @@ def test_kill_in_a_feature_gives_same_result_as_clean_run(feature):
 
 @pytest.mark.slow
 @pytest.mark.any_control_plane
-@pytest.mark.requirement("FAULT-1")
 def test_faults_in_real_time_give_same_result_as_clean_run():
     name = "reclaimed_while_ready"
     clean = run_clean(name)

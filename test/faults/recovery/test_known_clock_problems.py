@@ -1,7 +1,7 @@
 """Clock skew, clock jumps, reconcile hot loops and timers across restarts.
 
 Reproduces bug reports of other projects. See "Wrong clocks" and "Busy loops" in
-test/requirements/field-reports.md.
+test/field-reports.md.
 """
 
 from datetime import timedelta
@@ -15,7 +15,6 @@ DECADE = timedelta(days=3650)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-66")
 @pytest.mark.parametrize("skew", [-30 * 86400, 30 * 86400])
 def test_machine_with_skewed_clock_boots_and_shuts_down_normally(cluster, skew):
     cluster.add_machine(clock_skew=skew)
@@ -44,7 +43,6 @@ FAR_AHEAD = pytest.param(DECADE, None, id="ten years ahead")
 
 class TestOperatorClockJump:
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("CLAIM-125", "FAULT-118")
     @pytest.mark.parametrize(("offset", "corrected_after"), [BRIEFLY_AHEAD, FAR_AHEAD])
     def test_ready_machines_stay_on(self, cluster, offset, corrected_after):
         for name in "abc":
@@ -57,7 +55,6 @@ class TestOperatorClockJump:
         assert all(cluster.commands(name) == ["on"] for name in "abc")
 
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("FAULT-119")
     @pytest.mark.parametrize(("offset", "corrected_after"), [FAR_AHEAD])
     def test_boot_in_progress_succeeds(self, cluster, offset, corrected_after):
         cluster.add_machine()
@@ -68,7 +65,6 @@ class TestOperatorClockJump:
         assert cluster.commands() == ["on"]
 
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("FAULT-119")
     @pytest.mark.parametrize(("offset", "corrected_after"), [BACK, BRIEFLY_AHEAD])
     def test_machine_that_never_joins_still_times_out(self, cluster, offset, corrected_after):
         cluster.add_machine(join_refused=True)
@@ -80,7 +76,6 @@ class TestOperatorClockJump:
         assert cluster.commands() == ["on", "off"]
 
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("FAULT-120", "FIELD-144")
     @pytest.mark.parametrize(("offset", "corrected_after"), [BACK, FAR_AHEAD])
     def test_drain_timeout_is_unchanged(self, cluster, offset, corrected_after):
         cluster.add_machine()
@@ -98,7 +93,6 @@ class TestOperatorClockJump:
         assert cluster.commands() == ["on", "off"]
 
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("FAULT-120")
     @pytest.mark.parametrize(("offset", "corrected_after"), [BACK, BRIEFLY_AHEAD])
     def test_lock_still_expires(self, cluster, offset, corrected_after):
         cluster.add_machine()
@@ -118,7 +112,6 @@ class TestOperatorClockJump:
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-121", "FIELD-143")
 def test_operator_started_with_wrong_year_powers_machines_on_and_off(cluster):
     cluster.kill_operator()
     cluster.clock.skew = -DECADE
@@ -148,7 +141,6 @@ def test_drain_ends_when_its_taint_has_a_future_timestamp(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-35", "FIELD-136", "FIELD-137")
 def test_steady_state_with_heartbeats_causes_no_operator_writes(cluster):
     for number in range(10):
         cluster.add_machine(f"m{number}")
@@ -167,7 +159,6 @@ def test_steady_state_with_heartbeats_causes_no_operator_writes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-87", "CLAIM-125", "STATE-101", "FIELD-149")
 def test_timeouts_are_not_reset_by_operator_restarts(cluster):
     def advance(seconds):
         for _ in range(int(seconds // 120)):

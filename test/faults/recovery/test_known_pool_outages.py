@@ -1,7 +1,7 @@
 """API throttling, unresponsive machines and power outages.
 
 Reproduces bug reports of other projects. See "API throttling", "Mass failures", "Interaction with Cluster Autoscaler"
-and "Webhook outages" in test/requirements/field-reports.md.
+and "Webhook outages" in test/field-reports.md.
 """
 
 import pytest
@@ -24,7 +24,6 @@ def claim_all_and_wait(cluster, names):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-28", "FIELD-141")
 def test_api_throttling_causes_no_duplicate_jobs_or_commands(cluster):
     names = add_machines(cluster, 8)
     fault = Fault(kind="too-many-requests", user="*manager*", probability=0.5)
@@ -39,7 +38,6 @@ def test_api_throttling_causes_no_duplicate_jobs_or_commands(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-135", "FAULT-7", "FIELD-142")
 @pytest.mark.parametrize("failure", ["429", "500", "no answer"])
 def test_failed_status_write_is_retried(cluster, failure):
     cluster.add_machine()
@@ -71,7 +69,6 @@ def test_failed_status_write_is_retried(cluster, failure):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-103", "FAULT-55", "FIELD-145")
 def test_claims_survive_twenty_minutes_without_heartbeats_from_whole_pool(cluster):
     names = add_machines(cluster, 4)
     claims = claim_all_and_wait(cluster, names)
@@ -88,7 +85,6 @@ def test_claims_survive_twenty_minutes_without_heartbeats_from_whole_pool(cluste
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-184", "FAULT-56")
 def test_machine_that_reconnects_after_claim_failed_is_powered_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -105,7 +101,6 @@ def test_machine_that_reconnects_after_claim_failed_is_powered_off(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-57")
 def test_hung_machine_is_powered_off_when_claim_is_deleted(cluster):
     """Off, hung and disconnected machines look the same. A power-off is harmless if already off."""
     cluster.add_machine()
@@ -119,7 +114,6 @@ def test_hung_machine_is_powered_off_when_claim_is_deleted(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-57")
 def test_unreachable_machine_gets_one_shutdown_job_before_claim_is_removed(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -169,7 +163,6 @@ def test_hung_machine_is_power_cycled_when_requested_again(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-54", "FIELD-135")
 def test_no_commands_are_sent_after_site_wide_power_outage(cluster):
     names = add_machines(cluster, 4)
     claims = claim_all_and_wait(cluster, names)
@@ -189,7 +182,6 @@ def test_no_commands_are_sent_after_site_wide_power_outage(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-147")
 def test_rebooting_machine_keeps_its_claim_and_gets_no_command(cluster):
     cluster.add_machine("a")
     cluster.add_machine("b")

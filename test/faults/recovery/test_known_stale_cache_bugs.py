@@ -1,7 +1,7 @@
 """Stale caches, missed watch events and crashes between two writes.
 
 Reproduces bug reports of other projects. See "Missed watch events", "Stale caches" and "Crashes between writes" in
-test/requirements/field-reports.md.
+test/field-reports.md.
 
 These tests hold back all events of a kind while reconciles continue. That is harsher than production, where a reconcile
 waits until the cache contains the operator's own writes.
@@ -35,7 +35,6 @@ def created_jobs(cluster, name_part):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-45", "FAULT-18", "FIELD-72")
 @pytest.mark.parametrize(("kind", "leader_change"), [(Job, True), (NodeClaim, False), (Node, True), (CoreNode, False)])
 def test_stale_cache_during_startup_causes_one_power_on(cluster, kind, leader_change):
     cluster.add_machine()
@@ -79,7 +78,6 @@ def test_running_startup_job_that_is_cached_as_suspended_is_not_deleted(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-18", "FIELD-74")
 @pytest.mark.parametrize("kind", KINDS)
 def test_stale_cache_during_shutdown_causes_one_power_off(cluster, kind):
     cluster.add_machine()
@@ -94,7 +92,6 @@ def test_stale_cache_during_shutdown_causes_one_power_off(cluster, kind):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-11", "FIELD-75")
 def test_cached_deleted_claim_does_not_affect_its_replacement(cluster):
     cluster.add_machine()
     first = cluster.create_manual_claim("mine")
@@ -123,7 +120,6 @@ def remove_finalizers(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-19", "FIELD-70")
 @pytest.mark.parametrize("missed_change", ["a claim that came and went", "a node that flickered", "a Job that ended"])
 def test_missed_watch_events_do_not_change_the_result(cluster, missed_change):
     cluster.add_machine()
@@ -153,7 +149,6 @@ def test_missed_watch_events_do_not_change_the_result(cluster, missed_change):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-20", "STATE-85", "FAULT-3", "FIELD-80")
 def test_deadline_left_by_crash_does_not_fail_ready_claim(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()

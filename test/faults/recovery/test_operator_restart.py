@@ -15,7 +15,6 @@ def restart(cluster):
     cluster.start()
 
 
-@pytest.mark.requirement("FIELD-78")
 def test_new_operator_unsuspends_the_existing_job_and_sends_each_command_once(cluster):
     def restart_before_unsuspend(trigger, commands):
         crash = RequestHook(

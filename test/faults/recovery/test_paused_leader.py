@@ -73,7 +73,6 @@ def lease_transitions(harness):
     return harness.pool.client.get(Lease, LEASE_NAME, harness.pool.namespace).spec.lease_transitions or 0
 
 
-@pytest.mark.requirement("SCHEDULE-37", "FAULT-32")
 def test_paused_leader_writes_nothing_after_losing_leadership(machine_harness, start_manager_process):
     """The leader is paused before it reads the response, so it resumes exactly between two writes."""
     first = machine_harness.proxy()

@@ -13,7 +13,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-3")]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(400)]
 
 MACHINE_IDS = ("4c4c4544-0042-3510-8052-b4c04f4d3232", "9f1c2b7e5d3a4c68a0b1c2d3e4f50617")
 
@@ -24,7 +24,6 @@ def move_operator(cluster, node):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-222", "FIELD-178", "SEC-13")
 def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()

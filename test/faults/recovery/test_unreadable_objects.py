@@ -41,7 +41,6 @@ def start_with_schedule(cluster, closes_at):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-109")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("kind", "spec", "message"),

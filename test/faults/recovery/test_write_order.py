@@ -95,7 +95,6 @@ def claim_lifecycle():
     return ClaimLifecycle()
 
 
-@pytest.mark.requirement("CLAIM-13", "CLAIM-17", "CLAIM-42", "CLAIM-152")
 def test_startup_records_attempt_lock_finalizer_and_job_before_unsuspend(claim_lifecycle):
     expected = [
         "attempt",
@@ -113,7 +112,6 @@ def test_startup_records_attempt_lock_finalizer_and_job_before_unsuspend(claim_l
     assert booting["nodeName"] == "node-m"
 
 
-@pytest.mark.requirement("CLAIM-20", "CLAIM-153", "CLAIM-171")
 def test_readiness_writes_provider_id_phase_deadline_unlock_and_status_in_order(claim_lifecycle):
     expected = ["provider id", "claim ready", "remove deadline", "unlock", "report ready"]
     assert claim_lifecycle.steps(*expected, during_shutdown=False) == expected
@@ -124,7 +122,6 @@ def test_readiness_writes_provider_id_phase_deadline_unlock_and_status_in_order(
     assert conditions["MachineCommitted"] == "True"
 
 
-@pytest.mark.requirement("CLAIM-16", "CLAIM-136", "CLAIM-156")
 def test_shutdown_cordons_drains_and_counts_attempt_before_unsuspend(claim_lifecycle):
     expected = ["lock scale-down", "cordon", "evict", "job shutdown", "count shutdown", "unsuspend", "unlock"]
     assert claim_lifecycle.steps(*expected, during_shutdown=True) == expected
@@ -140,13 +137,11 @@ def test_shutdown_cordons_drains_and_counts_attempt_before_unsuspend(claim_lifec
     )
 
 
-@pytest.mark.requirement("CLAIM-49", "CLAIM-162")
 def test_completion_updates_claim_then_slot_and_removes_finalizer_last(claim_lifecycle):
     expected = ["claim completed", "last claim", "delete node", "remove finalizer"]
     assert claim_lifecycle.steps(*expected, during_shutdown=True) == expected
 
 
-@pytest.mark.requirement("CLAIM-142")
 def test_jobs_are_created_suspended_and_unsuspended_once(claim_lifecycle):
     created_jobs = [write for write in claim_lifecycle.writes if step_name(write).startswith("job ")]
     assert [write.after["spec"]["suspend"] for write in created_jobs] == [True, True]
@@ -154,7 +149,6 @@ def test_jobs_are_created_suspended_and_unsuspended_once(claim_lifecycle):
     assert sorted(unsuspended) == sorted(write.name for write in created_jobs)
 
 
-@pytest.mark.requirement("CLAIM-107")
 def test_claim_emits_one_detailed_event_per_transition(claim_lifecycle):
     assert [event.reason for event in claim_lifecycle.events] == [
         "ClaimCreated",
@@ -170,7 +164,6 @@ def test_claim_emits_one_detailed_event_per_transition(claim_lifecycle):
     assert completed.endswith("because Cluster Autoscaler no longer needed the machine")
 
 
-@pytest.mark.requirement("CLAIM-127")
 def test_attempt_and_last_claim_summary_are_written_once(claim_lifecycle):
     stamped = [
         write
@@ -183,7 +176,6 @@ def test_attempt_and_last_claim_summary_are_written_once(claim_lifecycle):
     assert claim_lifecycle.slot.status.last_claim.uid == claim_lifecycle.claim.uid
 
 
-@pytest.mark.requirement("CLAIM-108")
 def test_ready_claim_has_current_observed_generation(claim_lifecycle):
     """`kubectl wait --for=condition=Ready` ignores a status with an outdated observedGeneration."""
     assert claim_lifecycle.ready_claim.metadata.generation == 2, "the deadline was cleared"
@@ -193,7 +185,6 @@ def test_ready_claim_has_current_observed_generation(claim_lifecycle):
     )
 
 
-@pytest.mark.requirement("CLAIM-153", "CLAIM-195", "CLAIM-223")
 def test_node_gets_labels_provider_id_and_scale_down_annotation(claim_lifecycle):
     node = claim_lifecycle.node
     assert node.metadata.labels[names.LABEL_GROUP] == "pool"
@@ -202,7 +193,6 @@ def test_node_gets_labels_provider_id_and_scale_down_annotation(claim_lifecycle)
     assert node.metadata.annotations[names.ANNOTATION_SCALE_DOWN_DISABLED] == "true", "the claim is manual"
 
 
-@pytest.mark.requirement("CLAIM-150")
 def test_jobs_have_identifying_labels_and_owner_references(claim_lifecycle):
     for operation in ("startup", "shutdown"):
         labels = claim_lifecycle.write_for(f"job {operation}").after["metadata"]["labels"]
@@ -217,7 +207,6 @@ def test_jobs_have_identifying_labels_and_owner_references(claim_lifecycle):
         ]
 
 
-@pytest.mark.requirement("CLAIM-227")
 def test_slot_reports_whether_it_counts_toward_target_size(claim_lifecycle):
     reasons = []
     for write in claim_lifecycle.writes:

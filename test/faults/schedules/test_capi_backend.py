@@ -54,7 +54,6 @@ def test_drain_that_outlasts_its_timeout_is_exported_for_the_alert(cluster):
     cluster.until("the drain has finished", lambda: not metrics["schedule_removal_blocked"], within=60)
 
 
-@pytest.mark.requirement("RECLAIM-11")
 def test_reclaim_of_control_plane_node_is_rejected(cluster):
     cluster.start_machine()
     cluster.patch_node_metadata(labels={"node-role.kubernetes.io/control-plane": ""})
@@ -69,7 +68,6 @@ def test_reclaim_of_control_plane_node_is_rejected(cluster):
     }
 
 
-@pytest.mark.requirement("RECLAIM-21")
 def test_reclaim_deletes_operator_pod_last(cluster):
     cluster.assembly = replace(cluster.assembly, own_node="web", own_pod="lab/manager")
     cluster.restart()
@@ -86,7 +84,6 @@ def test_reclaim_deletes_operator_pod_last(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-46")
 @pytest.mark.parametrize("end", ["returns", "deleted"])
 def test_reclaimed_node_stays_cordoned_until_schedule_is_enabled_or_deleted(cluster, end):
     cluster.start_machine(keep_nodes=True)
@@ -101,7 +98,6 @@ def test_reclaimed_node_stays_cordoned_until_schedule_is_enabled_or_deleted(clus
     assert names.TAINT_RECLAIMED not in [taint.key for taint in cluster.web_node.spec.taints]
 
 
-@pytest.mark.requirement("RECLAIM-32")
 def test_agent_is_removed_from_node_when_schedule_is_deleted(cluster):
     cluster.start_machine(keep_nodes=True)
     assert cluster.has_agent_config()
@@ -112,7 +108,6 @@ def test_agent_is_removed_from_node_when_schedule_is_deleted(cluster):
     )
 
 
-@pytest.mark.requirement("RECLAIM-13")
 def test_slot_handles_reclaim_when_node_also_belongs_to_a_schedule(cluster):
     cluster.start_machine()
     cluster.client.create_json(Node, cluster.slot_body("m", kubernetesNodeName="web", killIfCommands=["steam"]), "lab")
@@ -128,7 +123,6 @@ def test_slot_handles_reclaim_when_node_also_belongs_to_a_schedule(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-45")
 def test_manual_return_resets_return_count(cluster):
     cluster.start_machine()
     for annotations, returns in (({}, 1), ({ANNOTATION_RECLAIM_DISABLED: None}, 0)):
@@ -139,7 +133,6 @@ def test_manual_return_resets_return_count(cluster):
         assert cluster.scheduled_machine("web").status.reclaim.returns == returns
 
 
-@pytest.mark.requirement("RECLAIM-14")
 def test_reclaim_command_ignores_same_named_node_of_another_cluster(cluster):
     elsewhere = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "host", "uid": "other"}}}
     with pytest.raises(ActionError, match="is not in the cluster"):
@@ -163,7 +156,6 @@ def test_kill_switch_ends_drain_of_deleted_schedule(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-49")
 def test_kill_switch_cordons_node_that_outlives_its_machine(cluster):
     cluster.start_machine(keep_nodes=True)
     cluster.apply_schedule("web", killSwitch=True)
@@ -192,7 +184,6 @@ def return_by_annotation(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-49")
 @pytest.mark.parametrize("return_machine", [return_by_command, return_by_annotation])
 @pytest.mark.matrix
 def test_gitops_sync_does_not_undo_manual_reclaim(cluster, return_machine):
@@ -211,7 +202,6 @@ def test_gitops_sync_does_not_undo_manual_reclaim(cluster, return_machine):
     assert not cluster.scheduled_machine("web").status.reclaim.by_hand
 
 
-@pytest.mark.requirement("RECLAIM-42")
 def test_delayed_return_is_reported_and_annotation_skips_the_delay(cluster):
     cluster.start_machine()
     for _ in range(2):
@@ -231,7 +221,6 @@ def test_delayed_return_is_reported_and_annotation_skips_the_delay(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-43")
 def test_return_during_eviction_is_not_undone(cluster):
     cluster.start_machine()
     cluster.request_reclaim()
@@ -242,14 +231,12 @@ def test_return_during_eviction_is_not_undone(cluster):
     cluster.until("back", cluster.is_machine_ready, within=60)
 
 
-@pytest.mark.requirement("RECLAIM-33")
 def test_kill_if_commands_without_agent_emits_event(cluster):
     cluster.start_machine(agent_namespace=False)
     assert "AgentNotInstalled" in cluster.reasons("web")
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-33")
 def test_removing_kill_if_commands_outside_window_removes_agent_immediately(cluster):
     cluster.start_machine(keep_nodes=True)
     cluster.apply_schedule("web", schedule={"hoursOfDay": ["3"]})
@@ -259,7 +246,6 @@ def test_removing_kill_if_commands_outside_window_removes_agent_immediately(clus
     cluster.until("cleaned up", lambda: not cluster.has_agent_config(), within=2)
 
 
-@pytest.mark.requirement("RECLAIM-44")
 def test_explain_shows_reclaim_reason_and_return_command(cluster, monkeypatch, capsys):
     monkeypatch.setattr(cli_explain, "open_cluster", lambda *_: nullcontext(Cluster(cluster.client, cluster.clock)))
 

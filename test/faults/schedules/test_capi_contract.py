@@ -81,7 +81,6 @@ def error(code, reason, message=""):
     return code, orjson.dumps({"kind": "Status", "reason": reason, "message": message, "code": code})
 
 
-@pytest.mark.requirement("SCHEDULE-48")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("blocker", "keep_nodes", "cluster"),
@@ -202,7 +201,6 @@ def test_deletion_that_cluster_api_ignores_is_stuck_and_not_draining(cluster):
     assert doctor(cluster) == [("FAIL", "DeletionStuck")]
 
 
-@pytest.mark.requirement("SCHEDULE-48")
 @pytest.mark.matrix
 @both_drains
 def test_drain_follows_hooks_and_labels(cluster, keep_nodes):
@@ -222,7 +220,6 @@ def test_drain_follows_hooks_and_labels(cluster, keep_nodes):
     wait_until_removed(cluster)
 
 
-@pytest.mark.requirement("SCHEDULE-104")
 @pytest.mark.matrix
 @both_drains
 @pytest.mark.parametrize("force", [lambda cluster: edit(cluster, killSwitch=True), CapiCluster.request_reclaim])
@@ -242,7 +239,6 @@ def test_forced_removal_deletes_pods_during_a_pause_and_skips_all_waits(cluster,
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-104")
 def test_pause_postpones_creation_and_graceful_removal(cluster):
     cluster.define()
     pause(cluster)
@@ -290,7 +286,6 @@ def mark_for_remediation(cluster, health="False"):
     patch(cluster, cluster.kinds.machine, {"status": {"conditions": conditions}}, sub="status")
 
 
-@pytest.mark.requirement("SCHEDULE-105")
 @pytest.mark.matrix
 @both_versions
 def test_unhealthy_machine_is_replaced_with_a_growing_delay(cluster):
@@ -309,7 +304,6 @@ def test_unhealthy_machine_is_replaced_with_a_growing_delay(cluster):
     assert metadata(cluster, cluster.kinds.machine)["uid"] == uid
 
 
-@pytest.mark.requirement("SCHEDULE-106")
 @pytest.mark.matrix
 @pytest.mark.parametrize("template", ["infrastructureSpec", "bootstrapSpec"])
 def test_unknown_field_in_a_template_is_reported_and_nothing_is_created(cluster, template):
@@ -354,7 +348,6 @@ def pass_window_without_webhook(cluster, *, dry_run_passes):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-106")
 def test_webhook_outage_does_not_block_the_next_window(cluster):
     pass_window_without_webhook(cluster, dry_run_passes=False)
     cluster.until("ready", cluster.is_machine_ready, within=30)

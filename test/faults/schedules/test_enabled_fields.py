@@ -82,7 +82,6 @@ def web(request, monkeypatch):
         yield Subject(cluster, "node-m" if request.param == "slot" else "web")
 
 
-@pytest.mark.requirement("SCHEDULE-31", "SCHEDULE-33", "SCHEDULE-82")
 @pytest.mark.matrix
 def test_spec_enabled_removes_the_machine_gracefully_and_yields_to_the_kill_switch(web):
     web.start(INLINE, gracefulShutdownTimeout="60s")
@@ -102,7 +101,6 @@ def test_spec_enabled_removes_the_machine_gracefully_and_yields_to_the_kill_swit
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-90")
 @pytest.mark.matrix
 @pytest.mark.parametrize("shape", SCHEDULES)
 def test_reclaim_disables_one_field_and_enabling_it_returns_the_machine(web, shape):
@@ -115,7 +113,6 @@ def test_reclaim_disables_one_field_and_enabling_it_returns_the_machine(web, sha
     web.wait_for("Active")
 
 
-@pytest.mark.requirement("RECLAIM-91")
 @pytest.mark.matrix
 @pytest.mark.parametrize("shape", SCHEDULES)
 def test_return_keeps_a_field_false_that_a_user_set_before_the_reclaim(web, shape, capsys):
@@ -130,7 +127,6 @@ def test_return_keeps_a_field_false_that_a_user_set_before_the_reclaim(web, shap
     assert web.scheduled.reason == "ScheduleDisabled"
 
 
-@pytest.mark.requirement("RECLAIM-91")
 @pytest.mark.slow
 @pytest.mark.matrix
 def test_return_keeps_a_field_false_that_a_user_set_after_an_automatic_return(web):
@@ -145,7 +141,6 @@ def test_return_keeps_a_field_false_that_a_user_set_after_an_automatic_return(we
     assert not web.current.spec.enabled
 
 
-@pytest.mark.requirement("RECLAIM-92")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("old", "new"),
@@ -163,7 +158,6 @@ def test_machine_stays_reclaimed_until_returned_when_its_schedule_changes_shape(
     web.wait_for("Active")
 
 
-@pytest.mark.requirement("SCHEDULE-83")
 @pytest.mark.parametrize("web", ["cluster-api"], indirect=True)
 def test_kata_is_reported_as_ignored_while_it_is_set(web):
     web.start(INLINE, kata={"kind": "ConfigMap", "name": "vm"})

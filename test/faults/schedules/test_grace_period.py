@@ -43,7 +43,6 @@ def protect(cluster):
     patch_node(cluster, metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})
 
 
-@pytest.mark.requirement("DRAIN-11")
 def test_node_is_cordoned_at_once_and_powered_off_when_its_last_pod_is_gone(cluster):
     close_window(cluster)
     assert cluster.node().spec.unschedulable
@@ -55,7 +54,6 @@ def test_node_is_cordoned_at_once_and_powered_off_when_its_last_pod_is_gone(clus
     cluster.until("off", lambda: "off" in job_commands(cluster), within=30)
 
 
-@pytest.mark.requirement("DRAIN-12")
 @pytest.mark.parametrize("change", [reopen_window, protect])
 def test_cordon_is_removed_if_the_machine_stays_after_all(cluster, change):
     close_window(cluster)
@@ -66,7 +64,6 @@ def test_cordon_is_removed_if_the_machine_stays_after_all(cluster, change):
     assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
 
 
-@pytest.mark.requirement("DRAIN-12")
 def test_cordon_of_a_user_outlasts_the_grace_period(cluster):
     patch_node(cluster, spec={"unschedulable": True})
     close_window(cluster)
@@ -75,7 +72,6 @@ def test_cordon_of_a_user_outlasts_the_grace_period(cluster):
     assert cluster.node().spec.unschedulable
 
 
-@pytest.mark.requirement("DRAIN-12")
 def test_frozen_node_is_cordoned_only_after_the_freeze(cluster):
     until = cluster.time.now() + timedelta(seconds=90)
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: format_time(until)})

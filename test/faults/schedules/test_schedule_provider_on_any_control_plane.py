@@ -21,7 +21,6 @@ def model(resource):
     return model_for(ResourceInfo(resource.group, resource.version, resource.kind, resource.plural))
 
 
-@pytest.mark.requirement("SCHEDULE-101", "SCHEDULE-102")
 def test_one_provider_drives_both_backends_while_its_crd_is_installed_changed_and_deleted(tmp_path):
     capi = ClusterApi()
     with HarnessCluster(tmp_path, companions=(capi,)) as world, SingleMachineHarness(world, tmp_path) as harness:

@@ -71,7 +71,6 @@ def running(cluster, provider):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-101")
 def test_answer_is_stored_before_the_claim_is_created_and_inactive_starts_the_grace_period(cluster, running):
     writes = cluster.writes()
     first_claim = next(index for index, write in enumerate(writes) if write.resource == "nodeclaims")
@@ -90,7 +89,6 @@ def test_answer_is_stored_before_the_claim_is_created_and_inactive_starts_the_gr
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.requirement("SCHEDULE-102")
 def test_last_answer_holds_through_every_unresolved_case_and_a_restart(cluster, running):
     def fail_watch():
         cluster.operator.cache.watches[0].fail(ForbiddenError("tideschedules is forbidden", status=403))
@@ -129,7 +127,6 @@ def test_last_answer_holds_through_every_unresolved_case_and_a_restart(cluster, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-102")
 def test_provider_that_never_answered_is_inactive_also_after_an_override(cluster, provider):
     provider.report(active=True, conditions=NOT_READY)
     define(cluster)
@@ -145,7 +142,6 @@ def test_provider_that_never_answered_is_inactive_also_after_an_override(cluster
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.parametrize("before", ["inline", "reference", "manual claim"])
 @pytest.mark.matrix
 def test_mistyped_reference_keeps_a_running_machine_on(cluster, provider, before):
@@ -165,7 +161,6 @@ def test_mistyped_reference_keeps_a_running_machine_on(cluster, provider, before
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.usefixtures("provider")
 def test_mistyped_reference_does_not_keep_a_machine_on_beyond_another_sources_claim(cluster):
     assert cluster.increase_size()
@@ -186,7 +181,6 @@ def test_mistyped_reference_does_not_keep_a_machine_on_beyond_another_sources_cl
     assert not cluster.increase_size()
 
 
-@pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.usefixtures("provider")
 def test_mistyped_reference_does_not_inherit_an_open_window(cluster):
     define(cluster, ALWAYS_OPEN, mode="OnDemand")
@@ -200,7 +194,6 @@ def test_mistyped_reference_does_not_inherit_an_open_window(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.parametrize("schedule", [ALWAYS_CLOSED, {**ALWAYS_OPEN, "enabled": False}])
 @pytest.mark.usefixtures("provider")
 def test_mistyped_reference_keeps_a_machine_off(cluster, schedule):
@@ -285,7 +278,6 @@ def test_watch_stops_when_no_schedule_refers_to_its_kind(cluster, provider):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.parametrize("stored", [{"resolved": True, "active": True}, None])
 def test_cluster_api_machine_stays_when_the_provider_is_missing_after_a_restart(stored):
     with CapiCluster() as cluster:

@@ -95,7 +95,6 @@ def test_clock_jump_into_window_creates_claim_after_next_api_response(workstatio
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-9")
 def test_window_reopened_during_shutdown_boots_machine_again(active_workstation):
     cluster = active_workstation
     cluster.advance_to("09:20")
@@ -107,7 +106,6 @@ def test_window_reopened_during_shutdown_boots_machine_again(active_workstation)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-24")
 def test_manually_deleted_claim_skips_rest_of_window(active_workstation):
     cluster = active_workstation
     (claim,) = active_claims(cluster)
@@ -123,7 +121,6 @@ def test_manually_deleted_claim_skips_rest_of_window(active_workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-20")
 def test_on_demand_schedule_allows_scale_up_only_inside_window(cluster):
     cluster.add_machine()
     cluster.apply_schedule(mode="OnDemand", gracefulShutdownTimeout="0s")
@@ -141,7 +138,6 @@ def test_on_demand_schedule_allows_scale_up_only_inside_window(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.requirement("SCHEDULE-27")
 def test_older_of_two_schedules_owns_slot_until_it_is_deleted(workstation):
     cluster = workstation
     cluster.apply_schedule("other", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
@@ -163,7 +159,6 @@ def test_kill_switch_has_no_effect_when_schedule_does_not_own_slot(active_workst
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-10", "SCHEDULE-37")
 def test_grace_period_counts_from_window_end_after_operator_downtime(active_workstation):
     cluster = active_workstation
     cluster.create_pod("work")
@@ -177,7 +172,6 @@ def test_grace_period_counts_from_window_end_after_operator_downtime(active_work
     assert not active_claims(cluster)
 
 
-@pytest.mark.requirement("SCHEDULE-38")
 @pytest.mark.parametrize(
     ("slot", "reason"),
     [({"paused": True}, "SlotPaused"), ({"kubernetesNodeName": "node-other"}, "InvalidSlot")],
@@ -212,7 +206,6 @@ def test_last_scheduled_time_is_set_after_crash_following_claim_creation(worksta
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-32")
 @pytest.mark.parametrize(
     ("change", "expected_phase"),
     [
@@ -245,7 +238,6 @@ FORGED_STATUSES = {
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-34")
 @pytest.mark.parametrize("forged", FORGED_STATUSES.values(), ids=FORGED_STATUSES)
 def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(active_workstation, forged):
     cluster = active_workstation
@@ -263,7 +255,6 @@ def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(activ
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-39")
 def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
     cluster = active_workstation
     cluster.create_pod("work")
@@ -276,7 +267,6 @@ def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
 
 
-@pytest.mark.requirement("SCHEDULE-43")
 def test_concurrently_added_finalizer_is_kept(cluster):
     cluster.add_machine()
     foreign_finalizer = "example.com/backup"
@@ -304,7 +294,6 @@ def set_override(cluster, text):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-5")
 def test_on_override_opens_window_until_given_time(workstation):
     cluster = workstation
     set_override(cluster, "2026-03-04T09:03:00Z/on")
@@ -318,7 +307,6 @@ def test_on_override_opens_window_until_given_time(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-5")
 def test_off_override_closes_window_until_given_time(active_workstation):
     cluster = active_workstation
     cluster.create_pod("work")
@@ -334,7 +322,6 @@ def test_off_override_closes_window_until_given_time(active_workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-24")
 def test_scale_down_of_ready_machine_skips_rest_of_window(active_workstation):
     cluster = active_workstation
     cluster.delete_claim(active_claims(cluster)[0], "NodeDeleted")
@@ -362,7 +349,6 @@ def test_claim_cancelled_by_autoscaler_during_boot_is_recreated(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-23")
 def test_schedule_uses_manual_claim_and_ends_it_with_the_window(workstation):
     cluster = workstation
     cluster.apply_schedule(mode="OnDemand")
@@ -379,7 +365,6 @@ def test_schedule_uses_manual_claim_and_ends_it_with_the_window(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-24")
 def test_new_manual_claim_cancels_window_skip(active_workstation):
     cluster = active_workstation
     cluster.delete_claim(active_claims(cluster)[0], "DeletedByHand")
@@ -392,7 +377,6 @@ def test_new_manual_claim_cancels_window_skip(active_workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-19")
 def test_failed_boots_back_off_and_exhaust_slot_after_three_attempts(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", commands_sent=0, code=1)
@@ -412,7 +396,6 @@ def test_failed_boots_back_off_and_exhaust_slot_after_three_attempts(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-18")
 def test_scheduled_boots_are_staggered_by_start_spread():
     with VirtualCluster(settings=Settings(start_spread=30)) as cluster:
         cluster.start()
@@ -428,7 +411,6 @@ def test_scheduled_boots_are_staggered_by_start_spread():
         assert [(later - sooner).total_seconds() for sooner, later in pairwise(begun)] == [30, 30]
 
 
-@pytest.mark.requirement("SCHEDULE-30")
 def test_operator_waits_while_five_spot_controller_leads_then_takes_over(workstation):
     cluster = workstation
     capi_schedule = cluster.client.create_json(ScheduledMachine, CAPI_SCHEDULE, "lab")
@@ -489,7 +471,6 @@ def test_slot_can_be_created_after_and_deleted_before_its_schedule(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-17")
 def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
     cluster = workstation
     reclaim = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
@@ -511,7 +492,6 @@ def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-6")
 def test_window_closes_event_is_emitted_once(active_workstation):
     cluster = active_workstation
     cluster.advance_to("09:09")
@@ -527,7 +507,6 @@ def test_window_closes_event_is_emitted_once(active_workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-3")
 def test_schedule_does_not_poll_or_write_between_transitions(cluster):
     cluster.add_machine()
     cluster.apply_schedule(schedule={"windows": [{"from": "09:20", "to": "10:05"}]})
@@ -564,7 +543,6 @@ def test_exception_day_is_reported_only_during_skipped_window(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-2")
 @pytest.mark.parametrize("skew_hours", [-5, 7], ids=["behind", "ahead"])
 def test_window_follows_api_server_clock_when_operator_clock_is_skewed(cluster, skew_hours):
     cluster.clock.skew = timedelta(hours=skew_hours)
@@ -583,7 +561,6 @@ def test_window_follows_api_server_clock_when_operator_clock_is_skewed(cluster, 
     assert not active_claims(cluster)
 
 
-@pytest.mark.requirement("SCHEDULE-16")
 def test_schedule_does_not_block_namespace_deletion(active_workstation):
     cluster = active_workstation
     cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
@@ -592,7 +569,6 @@ def test_schedule_does_not_block_namespace_deletion(active_workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-14")
 def test_edited_window_end_applies_to_running_machine(active_workstation):
     cluster = active_workstation
     cluster.create_pod("work")
@@ -605,7 +581,6 @@ def test_edited_window_end_applies_to_running_machine(active_workstation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-15")
 def test_schedule_does_not_power_off_protected_machine(active_workstation):
     cluster = active_workstation
     role = {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}}
@@ -689,7 +664,6 @@ def claim_node_and_provider_id(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-8", "SCHEDULE-38")
 def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(cluster):
     cluster.apply_group(maxNodeProvisionTime="2h")
     open_short_window(cluster, gracefulShutdownTimeout="10s")
@@ -725,7 +699,6 @@ def test_booting_machine_has_no_node_reference_and_gets_no_grace_period(cluster)
     assert not active_claims(cluster)
 
 
-@pytest.mark.requirement("SCHEDULE-24")
 @pytest.mark.parametrize("seen", ["at once", "after the claim is gone"])
 @pytest.mark.parametrize(
     ("ready", "reason", "skipped"),
@@ -763,7 +736,6 @@ def test_vanished_claim_skips_window_unless_autoscaler_created_it(cluster, call,
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-13")
 def test_deleting_a_schedule_ends_only_its_own_claim(cluster):
     cluster.add_machine("other")
     manual = cluster.create_claim("other", call=Call.MANUAL)
@@ -779,7 +751,6 @@ def test_deleting_a_schedule_ends_only_its_own_claim(cluster):
     assert cluster.scheduled_machine("other") is None
 
 
-@pytest.mark.requirement("SCHEDULE-11", "SCHEDULE-22")
 def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster):
     open_short_window(cluster, mode="OnDemand", gracefulShutdownTimeout="0s")
     claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
@@ -794,7 +765,6 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-13", "SCHEDULE-25")
 def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
     open_short_window(cluster, mode="OnDemand")
     claim = cluster.claim_and_wait_until_ready()
@@ -835,7 +805,6 @@ def test_schedule_powers_off_a_workstation_that_it_powered_on(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-19")
 def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(cluster):
     now = cluster.time.now()
     # Fields of the last claim, and the time of the next boot. None means that the next claim is created immediately.

@@ -98,7 +98,6 @@ def end_outage(world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("WORKLOAD-1")
 def test_node_is_tainted_configured_and_drained_in_its_workload_cluster(running):
     assert [taint.to_json() for taint in running.web_node.spec.taints] == [TAINT]
     assert running.web_node.metadata.labels[names.LABEL_RECLAIM_AGENT] == "enabled"
@@ -116,7 +115,6 @@ def test_node_is_tainted_configured_and_drained_in_its_workload_cluster(running)
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("WORKLOAD-1")
 def test_machine_version_and_agent_state_come_from_the_workload_cluster(world):
     version = 200, orjson.dumps({"gitVersion": "v1.30.99"})
     world.intercept_requests(lambda _, target: version if target == "/workload/version" else None)
@@ -128,7 +126,6 @@ def test_machine_version_and_agent_state_come_from_the_workload_cluster(world):
     world.until("the agent is ready", lambda: reported(world, "AgentReady")[0] == "WorkloadAgentReady", 70, step=10)
 
 
-@pytest.mark.requirement("WORKLOAD-2")
 def test_only_the_reclaim_request_of_the_workload_node_is_carried_out(running):
     request = {
         "metadata": {
@@ -147,7 +144,6 @@ def test_only_the_reclaim_request_of_the_workload_node_is_carried_out(running):
 
 
 @pytest.mark.matrix
-@pytest.mark.requirement("WORKLOAD-3")
 @pytest.mark.parametrize("outage", ["refused", "revoked", "deleted", "exec", "forbidden", "disabled"])
 def test_machine_stays_until_its_cluster_can_be_used_again(running, outage):
     reason, begin = OUTAGES[outage]
@@ -169,7 +165,6 @@ def test_machine_stays_until_its_cluster_can_be_used_again(running, outage):
 
 
 @pytest.mark.matrix
-@pytest.mark.requirement("WORKLOAD-4")
 @pytest.mark.parametrize("outage", ["refused", "deleted", "other-key", "forbidden", "disabled"])
 def test_no_machine_is_created_while_the_named_kubeconfig_cannot_be_used(world, outage):
     reason, begin = OUTAGES[outage]
@@ -183,7 +178,6 @@ def test_no_machine_is_created_while_the_named_kubeconfig_cannot_be_used(world, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("WORKLOAD-5")
 def test_kill_switch_removes_the_machine_of_an_unreachable_cluster(running):
     running.unreachable.add("https://workload")
     edit(running, killSwitch=True)
@@ -191,7 +185,6 @@ def test_kill_switch_removes_the_machine_of_an_unreachable_cluster(running):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("WORKLOAD-5")
 def test_abandon_ends_the_deletion_and_keeps_the_machine_of_an_unreachable_cluster(running):
     running.unreachable.add("https://workload")
     running.client.delete(ScheduledMachine, "web", "lab")
@@ -204,7 +197,6 @@ def test_abandon_ends_the_deletion_and_keeps_the_machine_of_an_unreachable_clust
     assert "deletionTimestamp" not in machine(running)["metadata"]
 
 
-@pytest.mark.requirement("WORKLOAD-5")
 def test_reclaim_that_an_outage_interrupts_cordons_the_remaining_node_afterwards(world):
     world.start_machine(keep_nodes=True)
 
@@ -222,7 +214,6 @@ def test_reclaim_that_an_outage_interrupts_cordons_the_remaining_node_afterwards
     assert not world.has_agent_config()
 
 
-@pytest.mark.requirement("WORKLOAD-5")
 @pytest.mark.parametrize(("outage", "waits"), [("refused", True), ("deleted", False)])
 @pytest.mark.matrix
 def test_deletion_waits_to_clean_up_a_node_unless_the_secret_is_gone(world, outage, waits):
@@ -240,7 +231,6 @@ def test_deletion_waits_to_clean_up_a_node_unless_the_secret_is_gone(world, outa
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("WORKLOAD-7")
 @pytest.mark.parametrize("change", ["reference", "content"])
 @pytest.mark.matrix
 def test_node_of_another_cluster_does_not_replace_the_known_node(running, change):
@@ -254,7 +244,6 @@ def test_node_of_another_cluster_does_not_replace_the_known_node(running, change
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("WORKLOAD-7")
 @pytest.mark.parametrize(
     "spec", [{"clusterName": "other"}, {"kubeconfigSecretRef": {"name": "restricted", "key": "config"}}], ids=str
 )
@@ -268,7 +257,6 @@ def test_running_machine_is_drained_in_its_cluster_after_a_spec_change(running, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("WORKLOAD-8")
 def test_control_plane_node_of_a_workload_cluster_is_protected(running):
     running.patch_node_metadata(labels={"node-role.kubernetes.io/control-plane": ""})
     running.request_reclaim()
@@ -277,7 +265,6 @@ def test_control_plane_node_of_a_workload_cluster_is_protected(running):
     assert (reported(running, "MachineReady")[0], pods(running)) == ("NodeProtected", ["work"])
 
 
-@pytest.mark.requirement("WORKLOAD-8")
 @pytest.mark.matrix
 @pytest.mark.parametrize("is_reachable", [True, False])
 def test_operators_only_node_is_protected_in_a_cluster_that_manages_itself(is_reachable):
@@ -298,7 +285,6 @@ def test_operators_only_node_is_protected_in_a_cluster_that_manages_itself(is_re
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("WORKLOAD-1")
 @pytest.mark.parametrize("outage", ["deleted", "forbidden"])
 def test_machine_without_a_readable_secret_is_in_the_management_cluster(outage):
     with WorkloadCapiCluster(self_managed=True) as world:

@@ -56,7 +56,6 @@ def assert_shutdown_completes(cluster, claim):
     assert last.scaled_down_at < last.finished_at
 
 
-@pytest.mark.requirement("CLAIM-158")
 @pytest.mark.parametrize(
     ("claim_timeout", "min_seconds", "max_seconds", "restarts"),
     [(70, 65, 80, True), (15, 10, 25, False), (0, 0, 3, True)],
@@ -71,7 +70,6 @@ def test_drain_uses_timeout_of_claim(cluster, busy_claim, claim_timeout, min_sec
     assert_shutdown_completes(cluster, busy_claim)
 
 
-@pytest.mark.requirement("CLAIM-158")
 def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, busy_claim):
     cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "onTimeout": "Force"})
     body = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "pvc-1"}}
@@ -87,7 +85,6 @@ def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, b
     assert "lab/app" in message
 
 
-@pytest.mark.requirement("CLAIM-159")
 @pytest.mark.parametrize(("changed_by", "initial_timeout"), [("a kill switch", 3600), ("a user", None)])
 def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim, changed_by, initial_timeout):
     end_claim(cluster, busy_claim, initial_timeout)
@@ -103,7 +100,6 @@ def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim
     assert_shutdown_completes(cluster, busy_claim)
 
 
-@pytest.mark.requirement("CLAIM-159")
 @pytest.mark.parametrize(("initial_timeout", "new_timeout"), [(None, "1h"), (20, None)])
 def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initial_timeout, new_timeout):
     end_claim(cluster, busy_claim, initial_timeout)
@@ -125,7 +121,6 @@ def test_drain_timeout_can_be_unset_before_drain_starts(cluster, busy_claim):
     assert wait_for_power_off(cluster) >= POOL_DRAIN_SECONDS - 10
 
 
-@pytest.mark.requirement("CLAIM-158")
 def test_uncached_check_uses_drain_timeout_of_claim(cluster, busy_claim):
     """A pod that arrives after the pool's timeout but within the claim's still delays the power-off."""
     end_claim(cluster, busy_claim, 600)

@@ -101,7 +101,6 @@ def leave_unclaimed(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("DRAIN-1")
 def test_machine_stays_on_by_default_and_is_powered_off_once_the_pod_can_be_evicted(cluster):
     delete_claim(cluster)
     assert_stays_on(cluster)
@@ -119,7 +118,6 @@ def test_machine_stays_on_by_default_and_is_powered_off_once_the_pod_can_be_evic
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("DRAIN-2")
 @pytest.mark.parametrize(
     ("end", "seconds"),
     [
@@ -138,7 +136,6 @@ def test_no_other_timer_ends_a_waiting_drain(cluster, end, seconds):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("DRAIN-3")
 @pytest.mark.parametrize(
     ("end", "forced_by"),
     [
@@ -164,7 +161,6 @@ def test_waiting_drain_can_be_forced(cluster, unclaim, end, forced_by):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("DRAIN-3")
 def test_unclaim_with_force_does_not_wait_for_the_timeout(cluster, unclaim):
     start_claimed_machine(cluster, timeout="1h")
     unclaim("--force")
@@ -173,7 +169,6 @@ def test_unclaim_with_force_does_not_wait_for_the_timeout(cluster, unclaim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("DRAIN-3")
 @pytest.mark.parametrize("value", ["", "m-shutdown-0"])
 def test_force_annotation_of_another_shutdown_is_ignored(cluster, value):
     leave_unclaimed(cluster)
@@ -182,7 +177,6 @@ def test_force_annotation_of_another_shutdown_is_ignored(cluster, value):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("DRAIN-4")
 def test_failed_boot_is_forced(cluster):
     cluster.apply_group(drain={"timeout": "10s"})
     cluster.add_machine(taints=(READINESS_TAINT,), **FAST)
@@ -194,7 +188,6 @@ def test_failed_boot_is_forced(cluster):
     assert_pod_was_removed(cluster)
 
 
-@pytest.mark.requirement("DRAIN-4")
 def test_failed_boot_of_machine_that_already_ran_pods_is_not_forced(cluster, unclaim):
     """The kubelet is unreachable for a while, so the claim sends a power-on command to a running machine."""
     cluster.apply_group(drain={"timeout": "10s"}, nodeObjects="Keep")
@@ -217,7 +210,6 @@ def stop_kubelet_requests(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("DRAIN-5")
 def test_lost_heartbeat_does_not_end_waiting_drain_until_the_pod_is_deleted(cluster):
     delete_claim(cluster)
     assert_stays_on(cluster, 5)
@@ -229,7 +221,6 @@ def test_lost_heartbeat_does_not_end_waiting_drain_until_the_pod_is_deleted(clus
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("DRAIN-5")
 def test_evicted_pod_that_never_terminates_is_awaited_only_for_its_grace_period(cluster):
     cluster.apply_group(drain={"timeout": "5s"})
     cluster.add_machine(**FAST)
@@ -244,7 +235,6 @@ def test_evicted_pod_that_never_terminates_is_awaited_only_for_its_grace_period(
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("DRAIN-6")
 @pytest.mark.parametrize("node_state", ["deleted", "unreachable"])
 def test_pods_of_a_lost_node_are_evicted_before_power_off(cluster, node_state):
     cluster.add_machine(**FAST)
@@ -261,7 +251,6 @@ def test_pods_of_a_lost_node_are_evicted_before_power_off(cluster, node_state):
 
 
 @pytest.mark.matrix
-@pytest.mark.requirement("DRAIN-2")
 @pytest.mark.parametrize(("method", "target"), [("PATCH", "/api/v1/nodes"), ("GET", "spec.nodeName")])
 def test_denied_cordon_or_pod_list_does_not_end_waiting_drain(cluster, method, target):
     claim = start_claimed_machine(cluster)

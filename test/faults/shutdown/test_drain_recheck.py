@@ -59,7 +59,6 @@ def assert_shutdown_completes(cluster, claim):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.requirement("FAULT-81", "FIELD-150", "FIELD-184")
 @pytest.mark.parametrize(
     ("operator_crashes", "node_state"),
     [(False, "still cordoned"), (False, "uncordoned and untainted"), (True, "uncordoned")],
@@ -221,7 +220,6 @@ def test_restored_cordon_suggests_a_claim_only_if_that_stops_the_drain(cluster, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-151")
 def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
     claim = start_shutdown(cluster, drain={"timeout": "1m", "onTimeout": "Force"})
     cluster.create_pod("app")
@@ -236,7 +234,6 @@ def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-82")
 def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
     fault = Fault(
         kind="error", code=403, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen"
@@ -259,7 +256,6 @@ def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-153")
 @pytest.mark.parametrize("code", [422, 500])
 def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, code):
     cluster.add_machine()
@@ -312,7 +308,6 @@ def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, operator
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-156")
 def test_node_missing_from_cache_is_drained_using_uncached_reads(cluster):
     cluster.apply_group(drain={"timeout": "90s", "onTimeout": "Force"})
     cluster.add_machine()

@@ -12,7 +12,6 @@ pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 MANAGER = "*homelab:manager"
 
 
-@pytest.mark.requirement("CLAIM-157", "FAULT-80")
 def test_pod_with_stopped_containers_does_not_block_drain(cluster):
     """An unmanaged pod is evicted like any other. A finalizer keeps only the Pod object, not its containers."""
     cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
@@ -41,7 +40,6 @@ def deny_pod_removal(cluster, code, *, evictions=True, deletions=(), message="ap
         faults.add(Fault(kind="error", code=code, **rule))
 
 
-@pytest.mark.requirement("FAULT-82", "FIELD-152")
 @pytest.mark.parametrize("code", [422, 429, 500])
 def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cluster, code):
     cluster.apply_group(drain={"timeout": "30s", "onTimeout": "Force"})
@@ -69,7 +67,6 @@ def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cl
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.requirement("SCHEDULE-52", "FIELD-152")
 def test_one_denied_eviction_does_not_block_other_evictions(cluster):
     cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.add_machine()

@@ -18,7 +18,6 @@ def run_job_monitor(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-58")
 @pytest.mark.parametrize("never_joins", [False, True], ids=["machine joined", "machine never joined"])
 def test_earlier_shutdown_job_does_not_clear_pending_shutdown_of_later_boot(cluster, never_joins):
     cluster.add_machine()

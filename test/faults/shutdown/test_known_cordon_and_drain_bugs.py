@@ -1,7 +1,7 @@
 """Orphaned cordons, stale locks and drains that never end.
 
 Reproduces bug reports of other projects. See "Locks", "Cordons" and "Blocked drains" in
-test/requirements/field-reports.md.
+test/field-reports.md.
 """
 
 from datetime import timedelta
@@ -29,7 +29,6 @@ def lock_annotations(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-170", "STATE-109", "FAULT-36", "FIELD-87")
 @pytest.mark.parametrize("locked_operation", ["scale-up", "scale-down"])
 def test_orphaned_lock_is_acquired_only_after_it_expires(cluster, locked_operation):
     cluster.add_machine()
@@ -46,7 +45,6 @@ def test_orphaned_lock_is_acquired_only_after_it_expires(cluster, locked_operati
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-170", "STATE-107", "FAULT-36")
 def test_lock_of_previous_leader_is_acquired_immediately(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -57,7 +55,6 @@ def test_lock_of_previous_leader_is_acquired_immediately(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-160", "FIELD-88")
 def test_aborted_shutdown_uncordons_before_unlocking(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -81,7 +78,6 @@ def test_aborted_shutdown_uncordons_before_unlocking(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-89")
 def test_operator_recognizes_its_own_cordon_after_crash(cluster):
     cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
@@ -101,7 +97,6 @@ def test_operator_recognizes_its_own_cordon_after_crash(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-67", "CLAIM-235", "FIELD-91")
 def test_manual_cordon_during_boot_blocks_readiness_until_removed(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
@@ -116,7 +111,6 @@ def test_manual_cordon_during_boot_blocks_readiness_until_removed(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
 
 
-@pytest.mark.requirement("CLAIM-84", "CLAIM-155", "STATE-130")
 def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
     cluster.add_machine()
     cluster.apply_group(nodeObjects="Keep")
@@ -135,7 +129,6 @@ def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-92")
 def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -176,7 +169,6 @@ def test_running_kubelet_without_node_fails_one_boot_and_recovers_when_user_dele
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-39", "FIELD-95")
 def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -190,7 +182,6 @@ def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96", "FIELD-93")
 @pytest.mark.parametrize("deleted", ["claim", "slot"])
 def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, deleted):
     cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
@@ -220,7 +211,6 @@ def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, deleted):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-97")
 def test_api_error_during_drain_does_not_count_as_drained(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

@@ -37,7 +37,6 @@ def force_delete_claim(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-128")
 @pytest.mark.parametrize("when", ["power-on sent", "ready", "hung", "never joins"])
 def test_machine_is_powered_off_after_claim_is_force_deleted(cluster, when):
     cluster.add_machine()
@@ -147,7 +146,6 @@ def test_abandon_annotation_clears_pending_shutdown(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-129")
 @pytest.mark.parametrize("deleted", ["together", "group first"])
 def test_deleting_group_and_slot_during_blocked_drain_still_powers_off(cluster, deleted):
     cluster.apply_group(drain={"timeout": "5m", "onTimeout": "Force"})
@@ -182,7 +180,6 @@ def test_deleted_slot_is_powered_off_after_group_was_force_deleted(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-130")
 def test_unused_and_idle_slots_and_groups_have_no_finalizers(cluster):
     cluster.add_machine()
     cluster.apply_group("empty")

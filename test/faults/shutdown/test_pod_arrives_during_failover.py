@@ -89,7 +89,6 @@ def run_shutdown_with_crash(at):
     return True
 
 
-@pytest.mark.requirement("FIELD-150")
 def test_pod_that_arrives_during_failover_is_evicted_before_power_off():
     at = 1
     while run_shutdown_with_crash(at):

@@ -241,7 +241,6 @@ class TestDrain:
         assert len(events(cluster, "DrainForced")) == 1
 
     @pytest.mark.slow
-    @pytest.mark.requirement("FIELD-151")
     def test_node_that_is_uncordoned_during_the_drain_is_cordoned_again(self, cluster):
         claim = start_machine(cluster)
         cluster.create_pod("app")

@@ -61,7 +61,6 @@ def shut_down_with_volumes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-155", "FIELD-182")
 def test_power_off_waits_until_volume_is_detached(cluster, shut_down_with_volumes):
     claim = shut_down_with_volumes("pvc-1")
     cluster.run(20)
@@ -77,7 +76,6 @@ def test_power_off_waits_until_volume_is_detached(cluster, shut_down_with_volume
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-83", "FIELD-155")
 def test_power_off_and_node_deletion_report_attached_volume_and_time_out(cluster, shut_down_with_volumes):
     claim = shut_down_with_volumes("pvc-1")
     began = cluster.seconds

@@ -27,7 +27,6 @@ def created_job_names(cluster, operation):
     return [write.name for write in created if operation in write.name]
 
 
-@pytest.mark.requirement("CLAIM-122")
 def test_suspended_job_times_out_counting_from_its_creation(cluster):
     """The claim fails one Job timeout after the Job was created, although a lock keeps the Job suspended."""
     cluster.add_machine()
@@ -58,7 +57,6 @@ def test_suspended_job_times_out_counting_from_its_creation(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-136", "CLAIM-161")
 def test_shutdown_attempt_is_not_counted_twice_after_crash(cluster):
     cluster.add_machine(boot_seconds=10)
     claim = cluster.claim_and_wait_until_ready()
@@ -74,7 +72,6 @@ def test_shutdown_attempt_is_not_counted_twice_after_crash(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-123")
 def test_job_with_failure_target_counts_as_failed_after_thirty_seconds(cluster):
     """Kubernetes sets Failed only once the pods are gone, which never happens on an unreachable node."""
     cluster.add_machine()
@@ -93,7 +90,6 @@ def test_job_with_failure_target_counts_as_failed_after_thirty_seconds(cluster):
     assert job.name not in {found.name for found in cluster.jobs()}
 
 
-@pytest.mark.requirement("CLAIM-70")
 def test_claims_of_slot_without_group_still_expire_supersede_and_delete(cluster):
     cluster.add_machine(group="absent")
     deadline = format_time(cluster.clock.now() + timedelta(seconds=300))
@@ -113,7 +109,6 @@ def test_claims_of_slot_without_group_still_expire_supersede_and_delete(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-39", "CLAIM-89")
 def test_reclaimed_machine_is_reported_and_left_alone_whether_on_or_off(cluster):
     """The NodeReclaim is created manually."""
     cluster.add_machine("a")
@@ -133,7 +128,6 @@ def test_reclaimed_machine_is_reported_and_left_alone_whether_on_or_off(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-124", "CLAIM-140")
 def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
     cluster.add_machine(on=True, boot_seconds=10)
     cluster.set_power_script("off", "m", commands_sent=0, code=1)
@@ -153,7 +147,6 @@ def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-141", "STATE-142")
 def test_flapping_machine_is_powered_off_at_most_six_times_per_hour(cluster):
     """The limit applies across all claims of the slot and to manual power-ons."""
     cluster.add_machine(boot_seconds=10, stop_seconds=1)
@@ -175,7 +168,6 @@ def test_flapping_machine_is_powered_off_at_most_six_times_per_hour(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-186", "CLAIM-222")
 def test_control_plane_node_is_powered_off_only_if_allowed_and_keeps_node_object(cluster):
     cluster.add_machine(boot_seconds=10)
     claim = cluster.claim_and_wait_until_ready()

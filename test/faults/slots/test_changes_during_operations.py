@@ -40,7 +40,6 @@ def assert_clean_power_cycle(cluster, claim, phase):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-103")
 @pytest.mark.parametrize("phase", ["booting", "shutting down"])
 def test_deleted_group_remains_until_its_machines_are_off(cluster, phase):
     claim = claim_in_phase(cluster, phase)
@@ -54,7 +53,6 @@ def test_deleted_group_remains_until_its_machines_are_off(cluster, phase):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-104")
 @pytest.mark.parametrize("phase", ["booting", "shutting down"])
 def test_force_deleting_and_recreating_group_only_delays_operations(cluster, phase):
     claim = claim_in_phase(cluster, phase)
@@ -70,7 +68,6 @@ def test_force_deleting_and_recreating_group_only_delays_operations(cluster, pha
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-105")
 @pytest.mark.parametrize("phase", ["booting", "shutting down"])
 def test_claim_follows_slot_to_another_group(cluster, phase):
     cluster.apply_group("other")
@@ -85,7 +82,6 @@ def test_claim_follows_slot_to_another_group(cluster, phase):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-106")
 @pytest.mark.parametrize("phase", ["booting", "shutting down"])
 def test_changing_node_name_does_not_leak_machine(cluster, phase):
     """The webhook would reject this change. Without it, the claim keeps its original node name."""
@@ -95,7 +91,6 @@ def test_changing_node_name_does_not_leak_machine(cluster, phase):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-107")
 def test_renamed_slot_powers_off_under_old_name_first(cluster):
     """A rename in Git deletes the slot and creates another one for the same node at the same time."""
     claim_in_phase(cluster, "ready")
@@ -114,7 +109,6 @@ def test_renamed_slot_powers_off_under_old_name_first(cluster):
     cluster.until("off", lambda: cluster.phase(next_claim) == "gone")
 
 
-@pytest.mark.requirement("FAULT-65")
 def test_deleting_duplicate_slot_keeps_machine_on(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -130,7 +124,6 @@ def test_deleting_duplicate_slot_keeps_machine_on(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-94")
 def test_claim_created_and_deleted_within_a_second_ends_off(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -145,7 +138,6 @@ def test_claim_created_and_deleted_within_a_second_ends_off(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-94")
 @pytest.mark.parametrize("gap_seconds", [0.0, 0.9])
 def test_claim_deleted_and_recreated_within_a_second_ends_ready(cluster, gap_seconds):
     cluster.add_machine(stop_seconds=5)
@@ -160,7 +152,6 @@ def test_claim_deleted_and_recreated_within_a_second_ends_ready(cluster, gap_sec
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-31")
 def test_rapid_claim_churn_across_pool_ends_with_all_machines_ready(cluster):
     """Each of ten slots gets five claims per minute, and each claim replaces the previous one."""
     slots = [f"m{number}" for number in range(10)]
@@ -195,7 +186,6 @@ NOT_READY_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-61")
 def test_returning_startup_taint_changes_slot_phase_but_not_claim(cluster):
     cluster.add_machine(startup_taints=(NOT_READY_TAINT,), startup_taints_clear=20.0)
     claim = cluster.claim_and_wait_until_ready()
@@ -212,7 +202,6 @@ def test_returning_startup_taint_changes_slot_phase_but_not_claim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-43")
 def test_losing_lock_during_boot_causes_no_second_power_on(cluster):
     """Another operator takes the lock during a slow boot, after the power-on was sent."""
     cluster.apply_group(maxNodeProvisionTime="40m")
@@ -234,7 +223,6 @@ def test_losing_lock_during_boot_causes_no_second_power_on(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-44")
 def test_metadata_and_lock_from_newer_version_are_respected(cluster):
     """After a rollback, metadata from the newer version must be kept and must not block the operator."""
     cluster.add_machine()

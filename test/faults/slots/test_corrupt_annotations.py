@@ -36,7 +36,6 @@ def created_job_names(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-101", "FIELD-175")
 def test_shutdown_job_name_is_not_reused_when_sequence_number_is_corrupt(cluster):
     cluster.add_machine()
     for _ in range(2):
@@ -52,7 +51,6 @@ def test_shutdown_job_name_is_not_reused_when_sequence_number_is_corrupt(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", [None, "nonsense"])
 def test_running_shutdown_is_not_repeated_when_shutdown_record_is_corrupt(cluster, text):
     cluster.add_machine()
@@ -86,7 +84,6 @@ def test_recent_shutdown_is_not_repeated_when_job_and_record_are_deleted(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-175")
 def test_corrupt_shutdown_record_does_not_bypass_shutdown_limit(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -104,7 +101,6 @@ def test_corrupt_shutdown_record_does_not_bypass_shutdown_limit(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-101", "FIELD-176", "STATE-113")
 @pytest.mark.parametrize("text", ["nonsense", "next year"])
 def test_returned_machine_gets_grace_period_when_end_time_is_invalid(cluster, text):
     cluster.add_machine()
@@ -152,7 +148,6 @@ def test_abandon_annotation_without_uid_is_ignored_and_reports_expected_value(cl
     assert cluster.condition(cluster.slot(), SlotCondition.ANNOTATION_UNREADABLE) is None
 
 
-@pytest.mark.requirement("FAULT-101")
 def test_each_repaired_record_is_overwritten_and_reported_once(cluster):
     cluster.add_machine()
     cluster.run(5)
@@ -174,7 +169,6 @@ def hostile_annotations(text):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-303")
 @pytest.mark.parametrize(
     ("kind", "key", "value"),
     [
@@ -201,7 +195,6 @@ def test_hostile_annotation_is_named_in_a_short_event_and_leaves_the_machine_on(
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-303")
 @pytest.mark.parametrize(
     ("kind", "value"),
     [("slot", "digits"), ("claim", "far"), ("node", "digits"), ("group", "far")],
@@ -222,7 +215,6 @@ def test_hostile_annotations_do_not_affect_another_pool(cluster, kind, value):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-303")
 def test_oversized_annotation_on_a_node_is_named_in_an_event(cluster):
     cluster.add_machine(boot_seconds=5)
     cluster.claim_and_wait_until_ready()

@@ -69,7 +69,6 @@ def forbidden_writes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-14", "FREEZE-15")
 def test_claim_stays_pending_in_dry_run_and_boots_afterwards(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
@@ -89,7 +88,6 @@ def test_claim_stays_pending_in_dry_run_and_boots_afterwards(cluster):
     assert cluster.condition(cluster.get(Group, "pool"), GroupCondition.FROZEN) is None
 
 
-@pytest.mark.requirement("FREEZE-16")
 @pytest.mark.parametrize(
     ("adopts", "text"),
     [
@@ -114,7 +112,6 @@ def test_dry_run_leaves_running_machines_unchanged(cluster, adopts, text):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-17")
 def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
     restart_in_normal_mode(cluster)
     cluster.add_machine()
@@ -133,7 +130,6 @@ def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-17")
 def test_dry_run_neither_fails_nor_continues_boot_in_progress(cluster):
     restart_in_normal_mode(cluster)
     cluster.add_machine()
@@ -158,7 +154,6 @@ def test_dry_run_reports_reclaim_without_evicting(cluster):
     assert forbidden_writes(cluster) == []
 
 
-@pytest.mark.requirement("FREEZE-18")
 def test_dry_run_rejects_autoscaler_requests_and_names_the_machines(cluster):
     restart_in_normal_mode(cluster)
     cluster.apply_group(minSize=0)
@@ -209,7 +204,6 @@ def test_dry_run_reports_adoption_of_running_workstation(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-10")
 def test_drain_gets_its_full_timeout_after_dry_run(cluster):
     restart_in_normal_mode(cluster)
     cluster.apply_group(drain={"timeout": "60s", "onTimeout": "Force"})
@@ -352,7 +346,6 @@ def owner_returns_machine(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-9", "PAUSE-5")
 @pytest.mark.parametrize(
     "prepare",
     [
@@ -387,7 +380,6 @@ def test_dry_run_changes_no_claim_and_reports_the_next_step(cluster, prepare):
     cluster.until("the reported action", has_happened, within=300)
 
 
-@pytest.mark.requirement("PAUSE-9")
 def test_dry_run_reports_reclaim_of_woken_machine_whose_node_is_not_ready(cluster):
     restart_in_normal_mode(cluster)
     cluster.apply_group(nodeObjects="Keep")
@@ -399,7 +391,6 @@ def test_dry_run_reports_reclaim_of_woken_machine_whose_node_is_not_ready(cluste
     assert "leave machine m on" in dry_run_message(cluster, cluster.slot())
 
 
-@pytest.mark.requirement("PAUSE-9")
 def test_dry_run_reports_reclaim_of_woken_machine_whose_node_stayed_ready(cluster):
     restart_in_normal_mode(cluster)
     slot = {**WORKSTATION, **redfish_slot_spec("m", sleep="keepNode")}
@@ -415,7 +406,6 @@ def test_dry_run_reports_reclaim_of_woken_machine_whose_node_stayed_ready(cluste
     assert "leave machine m on" in dry_run_message(cluster, cluster.slot())
 
 
-@pytest.mark.requirement("PAUSE-9")
 def test_dry_run_reports_no_shutdown_of_lost_machine(cluster):
     restart_in_normal_mode(cluster)
     claim = start_claim(cluster)

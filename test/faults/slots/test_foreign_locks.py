@@ -50,7 +50,6 @@ def lock_annotations(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-37", "FIELD-171")
 @pytest.mark.parametrize(
     ("owner", "lease"),
     [("manager-0/0", ""), ("manager-0/0", "uid-of-another-installations-lease")],
@@ -76,7 +75,6 @@ def test_foreign_lock_is_reported_and_respected_until_it_expires(cluster, owner,
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-38", "FIELD-172")
 @pytest.mark.parametrize("malformed_annotations", MALFORMED_LOCKS.values(), ids=MALFORMED_LOCKS)
 def test_malformed_lock_expires_one_timeout_after_first_seen_despite_restarts(cluster, malformed_annotations):
     cluster.add_machine()
@@ -100,7 +98,6 @@ def test_malformed_lock_expires_one_timeout_after_first_seen_despite_restarts(cl
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-38")
 def test_lock_with_future_timestamp_counts_from_when_first_seen(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -114,7 +111,6 @@ def test_lock_with_future_timestamp_counts_from_when_first_seen(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-39")
 def test_huge_lock_timeout_is_capped_at_one_day_and_reported(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -129,7 +125,6 @@ def test_huge_lock_timeout_is_capped_at_one_day_and_reported(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-38")
 def test_repeatedly_rewritten_malformed_lock_does_not_block_slot_forever(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -159,7 +154,6 @@ def test_malformed_lock_on_idle_slot_causes_one_write_and_is_cleared_on_expiry(c
 
 class TestClaimBlockedByLock:
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("FAULT-40", "FIELD-173")
     def test_claim_fails_as_slot_locked_and_does_not_count_as_failed_boot(self, cluster):
         cluster.add_machine()
         cluster.run(1)
@@ -179,7 +173,6 @@ class TestClaimBlockedByLock:
         assert cluster.commands() == []
 
     @pytest.mark.slow
-    @pytest.mark.requirement("FAULT-40")
     def test_claim_fails_as_slot_locked_if_lock_leaves_too_little_time(self, cluster):
         cluster.add_machine(boot_seconds=400)
         cluster.run(1)
@@ -208,7 +201,6 @@ class TestClaimBlockedByLock:
 
 class TestShutdownBlockedByLock:
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("STATE-113")
     def test_shutdown_waits_for_foreign_lock_and_reports_it(self, cluster):
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
@@ -246,7 +238,6 @@ class TestLockWithoutLease:
         annotate(cluster, {names.ANNOTATION_LOCK_LEASE: None})
 
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("FAULT-41")
     def test_restart_during_shutdown_sends_one_power_off(self, cluster):
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
@@ -264,7 +255,6 @@ class TestLockWithoutLease:
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-42")
 def test_recreated_lease_causes_no_duplicate_power_command(cluster):
     cluster.add_machine(boot_seconds=120)
     claim = cluster.create_claim()
@@ -303,7 +293,6 @@ class TestWaitingCondition:
         return found.reason if found else ""
 
     @pytest.mark.slow
-    @pytest.mark.requirement("STATE-113", "FIELD-174")
     def test_job_name_conflict_is_reported_on_slot_and_claim_until_resolved(self, cluster):
         cluster.add_machine()
         cluster.run(1)
@@ -317,7 +306,6 @@ class TestWaitingCondition:
         assert cluster.refetch(claim).condition(ClaimCondition.WAITING).status == "False"
 
     @pytest.mark.exhaustive
-    @pytest.mark.requirement("FIELD-174")
     def test_job_name_conflict_prevents_drain(self, cluster):
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()

@@ -23,7 +23,6 @@ STRIP_POINTS = {
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-100")
 @pytest.mark.parametrize("when", STRIP_POINTS)
 def test_stripping_slot_annotations_does_not_change_power_commands(cluster, when):
     """The lock, sequence number and shutdown record are lost. Job names and the uncached check suffice."""
@@ -58,7 +57,6 @@ def strip_annotations(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-7", "FAULT-99")
 def test_reapplying_slot_manifest_every_30_seconds_changes_nothing(cluster):
     cluster.add_machine()
     body = cluster.slot_body("m")
@@ -89,7 +87,6 @@ def apply(cluster, body):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-68", "FAULT-102")
 @pytest.mark.parametrize("on", [False, True])
 @pytest.mark.matrix
 def test_slot_and_claim_applied_before_group_wait_for_it(cluster, on):
@@ -108,7 +105,6 @@ def test_slot_and_claim_applied_before_group_wait_for_it(cluster, on):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-167", "FAULT-114")
 def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(cluster):
     """Jobs cannot be created in a terminating namespace, so the user has to step in."""
     cluster.add_machine()
@@ -131,7 +127,6 @@ def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(clu
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-114")
 def test_namespace_deletion_completes_after_manual_power_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -143,7 +138,6 @@ def test_namespace_deletion_completes_after_manual_power_off(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-115")
 def test_running_machines_can_be_listed_at_every_uninstall_step(cluster):
     """Delete the namespace, the slots and then the CRDs. The listing falls back to node labels."""
     for name in ("on", "hung", "off"):

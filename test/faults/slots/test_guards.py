@@ -570,13 +570,11 @@ def run_scenario(scenario, operation):
         scenario(cluster, operation)
 
 
-@pytest.mark.requirement("CHANGE-16")
 def test_every_guard_has_scenario():
     assert set(SCENARIOS) == {guard.check for guard in table.GUARDS}
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CHANGE-16")
 @pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
 def test_scenario_passes_with_all_guards(operation, guard):
     run_scenario(SCENARIOS[guard], operation)
@@ -599,7 +597,6 @@ def operation(request, monkeypatch):
     return request.param
 
 
-@pytest.mark.requirement("CHANGE-16")
 @pytest.mark.matrix
 def test_new_guard_is_shown_in_conditions_explain_web_ui_and_dry_run(cluster, operation, monkeypatch, capsys):
     trigger = prepare_operation(cluster, operation)

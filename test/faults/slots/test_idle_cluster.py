@@ -9,7 +9,6 @@ from homelab_autoscaler.settings import Settings
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
-@pytest.mark.requirement("CLAIM-40", "CLAIM-46", "CLAIM-124", "STATE-28", "STATE-30", "FAULT-116")
 def test_idle_cluster_causes_no_writes_for_thirty_minutes(cluster):
     """Covers a ready machine, one that was shut down, one that failed to boot and one never used."""
     for name in ("ready", "off", "failed", "fresh"):
@@ -40,7 +39,6 @@ def test_idle_cluster_causes_no_writes_for_thirty_minutes(cluster):
     assert sum(reconciles.values()) < 400, f"too many reconciles for four idle slots: {reconciles}"
 
 
-@pytest.mark.requirement("STATE-22", "STATE-23", "FAULT-117")
 def test_history_expiry_writes_only_slot_status():
     """The history window is one hour here. The default is one day."""
     with VirtualCluster(settings=Settings(history_window=3600)) as cluster:

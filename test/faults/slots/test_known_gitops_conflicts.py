@@ -1,6 +1,6 @@
 """A GitOps tool and the operator must not overwrite each other's fields.
 
-Reproduces bug reports of other projects. See "GitOps conflicts" in test/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "GitOps conflicts" in test/field-reports.md.
 """
 
 import pytest
@@ -38,7 +38,6 @@ class GitOpsTool:
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-120", "FIELD-124")
 def test_self_heal_does_not_affect_startup_and_shutdown(cluster):
     cluster.add_machine()
     git = GitOpsTool(cluster, prune_annotations=True)
@@ -54,7 +53,6 @@ def test_self_heal_does_not_affect_startup_and_shutdown(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-16", "FIELD-123")
 def test_operator_never_changes_defaulted_spec_fields(cluster):
     cluster.client.create_json(Group, {"metadata": {"name": "least", "namespace": "lab"}, "spec": {}}, "lab")
     cluster.add_machine(group="least")
@@ -68,7 +66,6 @@ def test_operator_never_changes_defaulted_spec_fields(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-6", "STATE-5", "FIELD-121")
 def test_legacy_desired_power_state_field_is_ignored(cluster):
     cluster.add_machine()
     cluster.claim_and_wait_until_ready()
@@ -80,7 +77,6 @@ def test_legacy_desired_power_state_field_is_ignored(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-122")
 def test_next_shutdown_uses_script_updated_in_git(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

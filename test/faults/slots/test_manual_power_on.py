@@ -42,7 +42,6 @@ def wait_until_off(cluster, within=600):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-10", "OWNER-11")
 @pytest.mark.parametrize(
     ("history", "boot_seconds"),
     [("new slot", 60), ("just shut down", 3), ("just suspended", 3)],
@@ -68,7 +67,6 @@ def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-12")
 @pytest.mark.parametrize("adopts", [True, False])
 def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, adopts):
     pool.apply_group(adoptRunningMachines=adopts)
@@ -80,7 +78,6 @@ def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, a
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-1")
 def test_machine_that_gains_owner_stays_on_when_its_claim_expires(pool):
     pool.apply_group(manualPowerOn={"keepFor": "1m"})
     pool.add_machine(boot_seconds=3)
@@ -91,7 +88,6 @@ def test_machine_that_gains_owner_stays_on_when_its_claim_expires(pool):
     assert job_commands(pool) == []
 
 
-@pytest.mark.requirement("OWNER-16")
 def test_machine_is_not_adopted_outside_its_window(cluster):
     cluster.apply_group(adoptRunningMachines=True)
     cluster.apply_schedule()
@@ -101,7 +97,6 @@ def test_machine_is_not_adopted_outside_its_window(cluster):
     assert cluster.condition(cluster.slot(), "Waiting").reason == "NeverClaimed"
 
 
-@pytest.mark.requirement("OWNER-12")
 def test_machine_with_owner_is_reclaimed_instead_of_claimed(pool):
     pool.add_machine(boot_seconds=3, slot={"killIfCommands": ["steam"]})
     power_on(pool)
@@ -111,7 +106,6 @@ def test_machine_with_owner_is_reclaimed_instead_of_claimed(pool):
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("OWNER-12")
 @pytest.mark.parametrize("kill_switch_first", [True, False])
 def test_kill_switch_powers_off_manually_started_machine(pool, kill_switch_first):
     pool.add_machine(boot_seconds=3)
@@ -123,7 +117,6 @@ def test_kill_switch_powers_off_manually_started_machine(pool, kill_switch_first
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-13")
 @pytest.mark.parametrize("action", ["delete", "shorten"])
 def test_user_can_end_claim_early(pool, action):
     pool.add_machine(boot_seconds=3)
@@ -140,7 +133,6 @@ def test_user_can_end_claim_early(pool, action):
 
 
 @pytest.mark.matrix
-@pytest.mark.requirement("OWNER-11")
 @pytest.mark.parametrize(
     ("window", "off_at"), [(("20:00", "21:00"), "09:08"), (("09:02", "09:04"), "09:08"), (("09:05", "09:12"), "09:12")]
 )
@@ -155,7 +147,6 @@ def test_machine_stays_on_for_both_its_claim_and_its_window(pool, window, off_at
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-11")
 def test_machine_powered_on_during_freeze_is_claimed_afterwards(pool):
     pool.add_machine(boot_seconds=3)
     pool.annotate(pool.get(Group, "pool"), {Freeze.annotation: "2026-03-04T09:02:00Z"})
@@ -166,7 +157,6 @@ def test_machine_powered_on_during_freeze_is_claimed_afterwards(pool):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("OWNER-14")
 def test_waiting_claim_never_powers_machine_on(pool):
     pool.apply_group(nodeObjects="Keep")
     pool.add_machine(boot_seconds=3)
@@ -183,7 +173,6 @@ def test_waiting_claim_never_powers_machine_on(pool):
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("OWNER-15")
 @pytest.mark.parametrize("boot_seconds", [3, 300])
 def test_machine_that_returns_after_two_shutdowns_gets_condition_and_no_claim(pool, boot_seconds):
     pool.apply_group(manualPowerOn={"keepFor": "1m"})
@@ -206,7 +195,6 @@ def test_machine_that_returns_after_two_shutdowns_gets_condition_and_no_claim(po
     assert requesting_claims(pool)
 
 
-@pytest.mark.requirement("OWNER-9")
 def test_failed_claim_leaves_machine_on_until_user_deletes_it(cluster):
     """The machine was already on, for example in a firmware update."""
     cluster.add_machine(on=True, never_boots=True, slot=redfish_slot_spec("m"))
@@ -220,7 +208,6 @@ def test_failed_claim_leaves_machine_on_until_user_deletes_it(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("STORAGE-4")
 def test_owners_machine_rejoins_without_a_power_cycle_after_a_long_network_partition(cluster):
     cluster.add_machine(boot_seconds=3, slot={"killIfCommands": ["game"]})
     cluster.press_power_button()

@@ -15,7 +15,6 @@ def patch_spec(cluster, kind, name, **spec):
     cluster.run(5)
 
 
-@pytest.mark.requirement("FIELD-31")
 def test_pool_reports_no_capacity_until_cpu_and_memory_are_set(cluster):
     cluster.apply_group("bare")
     cluster.add_machine(group="bare")
@@ -30,7 +29,6 @@ def test_pool_reports_no_capacity_until_cpu_and_memory_are_set(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-32")
 def test_slot_that_adds_readiness_taint_does_not_boot_until_corrected(cluster):
     """The webhook did not catch this. Every boot would fail at the readiness gate with a misleading error."""
     cluster.apply_group("waiting", nodeReadinessTaints=[STARTING_TAINT])
@@ -50,7 +48,6 @@ def test_slot_that_adds_readiness_taint_does_not_boot_until_corrected(cluster):
     assert cluster.condition(cluster.slot(), "InvalidSlot") is None
 
 
-@pytest.mark.requirement("FIELD-191")
 def test_slot_reports_unmounted_service_account_token(cluster):
     cluster.add_machine()
     patch_spec(cluster, Node, "m", shutdownPodSpec={"serviceAccount": "power"})

@@ -70,7 +70,6 @@ def workloads(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-4")
 def test_claim_waits_during_freeze_and_boots_afterwards_with_full_deadline(cluster):
     cluster.add_machine()
     freeze(cluster, 2400)
@@ -91,7 +90,6 @@ def test_claim_waits_during_freeze_and_boots_afterwards_with_full_deadline(clust
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.requirement("FREEZE-11")
 def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
     cluster.add_machine()
     freeze(cluster, 600)
@@ -109,7 +107,6 @@ def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-5")
 @pytest.mark.parametrize("end", ["unfreeze", "removed", "removed while no manager runs"])
 def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
     cluster.add_machine(boot_seconds=400)
@@ -135,7 +132,6 @@ def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-5")
 def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
     cluster.add_machine()
     cluster.operator.paused_kinds.add(NodeClaim)
@@ -148,7 +144,6 @@ def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-5")
 def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
     cluster.add_machine()
     freeze(cluster, 600)
@@ -166,7 +161,6 @@ def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-3")
 def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
     cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
@@ -191,7 +185,6 @@ def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-2")
 def test_deleting_claim_during_freeze_does_not_cordon_node(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -206,7 +199,6 @@ def test_deleting_claim_during_freeze_does_not_cordon_node(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-1")
 @pytest.mark.parametrize(("operation", "operator_crashes"), [("startup", True), ("shutdown", False)])
 def test_job_created_just_before_freeze_stays_suspended_until_freeze_ends(cluster, operation, operator_crashes):
     cluster.add_machine()
@@ -232,7 +224,6 @@ def test_job_created_just_before_freeze_stays_suspended_until_freeze_ends(cluste
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FREEZE-8")
 def test_claim_with_suspended_job_can_be_deleted_during_freeze(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
@@ -245,7 +236,6 @@ def test_claim_with_suspended_job_can_be_deleted_during_freeze(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-7")
 def test_reclaim_works_during_freeze(cluster):
     cluster.add_machine(slot={"killIfCommands": ["game"]})
     claim = cluster.claim_and_wait_until_ready()
@@ -262,7 +252,6 @@ def test_reclaim_works_during_freeze(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-6")
 def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
     cluster.add_machine("m")
     claim = cluster.claim_and_wait_until_ready()
@@ -278,7 +267,6 @@ def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FREEZE-12")
 def test_unparsable_freeze_lasts_until_corrected(cluster):
     cluster.add_machine()
     set_freeze_annotation(cluster, "")
@@ -293,7 +281,6 @@ def test_unparsable_freeze_lasts_until_corrected(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FREEZE-9")
 def test_autoscaler_cannot_resize_frozen_pool(cluster):
     for name in ("m", "n"):
         cluster.add_machine(name)
@@ -397,7 +384,6 @@ def cut_power_during_freeze(cluster, window_end, **slot):
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.requirement("OWNER-18")
 @pytest.mark.parametrize(
     ("window_end", "button_at", "operator_is_down", "kept_on_by"),
     [
@@ -424,7 +410,6 @@ def test_machine_that_is_powered_on_manually_during_freeze_stays_on(
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-3", "OWNER-18")
 def test_kill_switch_that_a_freeze_postponed_does_not_apply_to_owners_next_power_on(cluster):
     cut_power_during_freeze(cluster, "10:00", killIfCommands=["steam"])
     cluster.apply_schedule(killSwitch=True)
@@ -435,7 +420,6 @@ def test_kill_switch_that_a_freeze_postponed_does_not_apply_to_owners_next_power
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OWNER-4")
 def test_reboot_in_an_open_window_during_freeze_is_no_manual_power_on(cluster):
     cut_power_during_freeze(cluster, "09:10", killIfCommands=["steam"])
     cluster.advance_to("09:04")

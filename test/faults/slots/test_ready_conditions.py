@@ -9,8 +9,6 @@ from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 
-pytestmark = pytest.mark.requirement("CLAIM-240", "SCHEDULE-38")
-
 
 def state(obj, condition_type="Ready"):
     assert obj.status.observed_generation == obj.metadata.generation

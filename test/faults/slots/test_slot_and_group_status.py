@@ -62,7 +62,6 @@ def trigger_reconcile(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-77", "STATE-6", "STATE-44")
 @pytest.mark.parametrize("actual_phase", ["off", "ready"])
 def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, actual_phase):
     cluster.add_machine()
@@ -86,7 +85,6 @@ def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, ac
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-232", "STATE-14")
 def test_forged_group_status_causes_no_power_command_and_is_corrected(cluster):
     cluster.add_machine("a")
     cluster.add_machine("b")
@@ -106,7 +104,6 @@ def test_forged_group_status_causes_no_power_command_and_is_corrected(cluster):
     assert cluster.commands("b") == []
 
 
-@pytest.mark.requirement("STATE-25")
 def test_new_slot_reports_off_after_first_reconcile(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -121,7 +118,6 @@ def test_new_slot_reports_off_after_first_reconcile(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-12", "STATE-10", "STATE-17", "STATE-150")
 def test_slot_keeps_history_after_claim_and_jobs_are_deleted(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -175,7 +171,6 @@ def autoscaler_reasons(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-187", "STATE-10", "STATE-31", "STATE-132")
 def test_power_state_and_phase_change_in_one_write(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -202,7 +197,6 @@ def phase_before_and_after(write):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-189", "STATE-131")
 def test_readiness_gate_sets_slot_ready_without_observation_controller(cluster):
     """The slot status still shows the machine as off, but the gate's own read of the Node wins."""
     cluster.add_machine()
@@ -224,7 +218,6 @@ class _NoOpReconciler:
         return Result()
 
 
-@pytest.mark.requirement("CLAIM-188", "STATE-133")
 def test_slot_controller_reports_off_when_claim_fails_without_node(cluster):
     """Without a Node there are no Node events, so only the slot controller can update the phase."""
     cluster.add_machine()
@@ -242,7 +235,6 @@ def test_slot_controller_reports_off_when_claim_fails_without_node(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-188", "STATE-134")
 def test_reconcile_with_stale_node_does_not_overwrite_observed_status(cluster):
     """The status shows the machine as off. A reconcile with a stale, running Node must not undo that."""
     cluster.add_machine()
@@ -265,7 +257,6 @@ def test_reconcile_with_stale_node_does_not_overwrite_observed_status(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("STATE-135")
 @pytest.mark.parametrize("writer", ["slot", "observation"])
 def test_conflicting_status_write_is_retried_without_new_event(cluster, writer):
     """No event follows, so without a requeue the next reconcile would be five minutes later."""
@@ -283,7 +274,6 @@ def test_conflicting_status_write_is_retried_without_new_event(cluster, writer):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-232", "STATE-26")
 def test_group_reports_sizes_health_and_last_scale_action(cluster):
     cluster.run(1)
     assert cluster.get(Group, "pool").status.health == "unknown", "a pool without slots"
@@ -338,7 +328,6 @@ WRITABLE_FIELDS = {
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-7", "STATE-45")
 def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(cluster):
     """Covers a failed boot, a successful boot, a drain and a manually started machine."""
     cluster.apply_group(nodeTaints=[{"key": "example.org/pool", "effect": "NoSchedule"}])

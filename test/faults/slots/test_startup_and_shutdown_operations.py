@@ -39,7 +39,6 @@ def wait_for_phase(cluster, claim, *phases):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-171", "STATE-104", "STATE-106")
 def test_running_operation_renews_lock_annotations_before_they_expire(cluster):
     """The lock stays valid during a startup of seven minutes, which is longer than the lock timeout."""
     cluster.add_machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=380.0)
@@ -63,7 +62,6 @@ def test_running_operation_renews_lock_annotations_before_they_expire(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-107")
 @pytest.mark.parametrize("operation", ["scale-up", "scale-down"])
 def test_new_leader_acquires_and_renews_lock_of_running_operation(cluster, operation):
     """The new leader renews the lock, which would otherwise expire before the 800-second Job ends."""
@@ -93,7 +91,6 @@ def test_new_leader_acquires_and_renews_lock_of_running_operation(cluster, opera
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-169", "STATE-105", "STATE-114", "STATE-115", "STATE-116", "STATE-117")
 @pytest.mark.parametrize("operation", ["scale-up", "scale-down"])
 def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cluster, operation):
     cluster.add_machine()
@@ -134,7 +131,6 @@ def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cl
         cluster.until("off", lambda: is_off_and_idle(cluster))
 
 
-@pytest.mark.requirement("STATE-115")
 def test_claim_for_running_machine_waits_for_lock_and_emits_event(cluster):
     cluster.add_machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
@@ -148,7 +144,6 @@ def test_claim_for_running_machine_waits_for_lock_and_emits_event(cluster):
     assert job_commands(cluster) == []
 
 
-@pytest.mark.requirement("STATE-110")
 def test_orphaned_lock_is_removed_when_it_expires(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -171,7 +166,6 @@ def owner_references(cluster, job):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-152", "STATE-153", "STATE-154")
 def test_power_jobs_have_labels_owner_references_and_ttl(cluster):
     pod = {"image": "power", "ttlSecondsAfterFinished": 900}
     slot = {"startupPodSpec": {**pod, "command": ["on", "m"]}, "shutdownPodSpec": {**pod, "command": ["off", "m"]}}
@@ -211,7 +205,6 @@ def test_power_jobs_have_labels_owner_references_and_ttl(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-18", "STATE-51", "STATE-63", "STATE-126", "STATE-128")
 def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
     cluster.apply_group(nodeTaints=[{"key": "example.org/pool", "value": "lab", "effect": "NoSchedule"}])
     cluster.add_machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=150.0)
@@ -228,7 +221,6 @@ def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-84", "STATE-127", "STATE-129", "FAULT-60")
 @pytest.mark.parametrize("stage", ["registration", "readiness"])
 def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, stage):
     never_registers = stage == "registration"
@@ -259,7 +251,6 @@ def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, s
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-155", "STATE-130")
 def test_readiness_gate_timeout_removes_operator_cordon(cluster):
     """The cordon is removed, because Cluster Autoscaler ignores a cordoned node and the machine could stay on."""
     cluster.apply_group(nodeObjects="Keep")
@@ -285,7 +276,6 @@ def test_readiness_gate_timeout_removes_operator_cordon(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-137", "STATE-56", "STATE-93", "STATE-138", "STATE-139", "CLAIM-136", "CLAIM-138")
 def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
     """Attempts are counted per Job, not per reconcile. The pause ends on time without polling."""
     cluster.add_machine()
@@ -326,7 +316,6 @@ def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-94")
 def test_shutdown_attempts_without_claim_reset_when_machine_is_off(cluster):
     cluster.add_machine(on=True)
     cluster.set_power_script("off", "m", commands_sent=0, code=1)
@@ -360,7 +349,6 @@ def documented_reset_patch():
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-140", "CLAIM-139", "FAULT-84")
 def test_resetting_shutdown_attempts_manually_ends_pause(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -375,7 +363,6 @@ def test_resetting_shutdown_attempts_manually_ends_pause(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-236", "STATE-136")
 def test_slot_is_reconciled_every_five_minutes_and_on_every_change(cluster):
     cluster.add_machine()
     cluster.run(600)
@@ -389,7 +376,6 @@ def test_slot_is_reconciled_every_five_minutes_and_on_every_change(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-87", "STATE-37", "STATE-95", "STATE-96", "STATE-97")
 def test_recovered_machine_gets_full_grace_period_on_next_outage(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -424,7 +410,6 @@ def off_since(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-27")
 def test_drain_of_never_claimed_slot_does_not_busy_loop(cluster):
     cluster.add_machine(on=True)
     cluster.until("on", lambda: cluster.node() is not None)
@@ -436,7 +421,6 @@ def test_drain_of_never_claimed_slot_does_not_busy_loop(cluster):
     assert cluster.operator.reconcile_counts["slot"] - reconciles <= 65, "a drain reconciles about once per second"
 
 
-@pytest.mark.requirement("STATE-64", "STATE-148")
 def test_deleting_slot_deletes_its_pending_claim(cluster):
     cluster.add_machine()
     cluster.run(1)
@@ -451,7 +435,6 @@ def test_deleting_slot_deletes_its_pending_claim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-26", "STATE-64", "STATE-145")
 @pytest.mark.parametrize("newest", ["pending", "ready"])
 def test_newest_active_claim_owns_slot_and_supersedes_others(cluster, newest):
     """This API server has no validating webhook, so it accepts duplicate claims."""

@@ -221,7 +221,6 @@ def test_every_transition_has_scenario():
     assert sorted(SCENARIOS) == sorted(map(row_id, fsm.TRANSITIONS))
 
 
-@pytest.mark.requirement("CLAIM-171", "STATE-55", "STATE-56", "STATE-64", "STATE-111")
 @pytest.mark.parametrize("row", fsm.TRANSITIONS, ids=row_id)
 @pytest.mark.matrix
 def test_scenario_passes_with_complete_table(row):

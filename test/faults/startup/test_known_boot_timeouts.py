@@ -1,6 +1,6 @@
 """Boots that end near or after their deadline.
 
-Reproduces bug reports of other projects. See "Boot timeouts" in test/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "Boot timeouts" in test/field-reports.md.
 """
 
 import pytest
@@ -9,7 +9,6 @@ from homelab_api.v2alpha1 import Call
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-134", "STATE-92", "FIELD-33")
 def test_machine_that_always_times_out_is_tried_three_times_then_backs_off(cluster):
     cluster.add_machine(boot_seconds=cluster.settings.job_timeout + cluster.settings.registration_wait + 30)
     cluster.run_autoscaler(1, 1700)
@@ -22,7 +21,6 @@ def test_machine_that_always_times_out_is_tried_three_times_then_backs_off(clust
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-114", "FIELD-35")
 @pytest.mark.parametrize(("boot_seconds", "script_seconds"), [(385.0, 0.0), (150.0, 290.0)])
 def test_boot_timeout_does_not_depend_on_script_duration(cluster, boot_seconds, script_seconds):
     cluster.add_machine(boot_seconds=boot_seconds)
@@ -37,7 +35,6 @@ def test_boot_timeout_does_not_depend_on_script_duration(cluster, boot_seconds, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-114")
 def test_custom_startup_job_timeout_extends_registration_timeout(cluster):
     cluster.add_machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 500}})
     cluster.set_behaviour("m", boot_seconds=560.0)
@@ -47,7 +44,6 @@ def test_custom_startup_job_timeout_extends_registration_timeout(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-115", "STATE-127", "FIELD-34")
 def test_slow_machine_boots_within_max_node_provision_time(cluster):
     cluster.apply_group(maxNodeProvisionTime="25m")
     cluster.add_machine(boot_seconds=1200)
@@ -60,7 +56,6 @@ def test_slow_machine_boots_within_max_node_provision_time(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-126", "FIELD-36")
 def test_machines_that_never_become_ready_do_not_accumulate_powered_on(cluster):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
     for number in range(4):
@@ -84,7 +79,6 @@ def test_machines_that_never_become_ready_do_not_accumulate_powered_on(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-46", "FAULT-51", "FIELD-37")
 def test_machine_that_joins_after_its_claim_is_gone_is_powered_off(cluster):
     cluster.add_machine(boot_seconds=60)
     cluster.set_behaviour("m", join_refused=True)
@@ -104,7 +98,6 @@ def test_machine_that_joins_after_its_claim_is_gone_is_powered_off(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-84", "FAULT-50", "FIELD-38")
 @pytest.mark.parametrize("seconds_late", [-1, 0])
 def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, seconds_late):
     timeout = cluster.settings.job_timeout + cluster.settings.registration_wait
@@ -123,7 +116,6 @@ def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, secon
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-68", "FAULT-52", "FIELD-39")
 def test_claim_deleted_just_before_node_joins_leaves_no_node_and_powers_off(cluster):
     cluster.add_machine(boot_seconds=60, firmware_delay=1)
     claim = cluster.create_claim()

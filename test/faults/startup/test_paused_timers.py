@@ -59,7 +59,6 @@ def finish_upgrade(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-1", "PAUSE-2")
 def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster):
     claim = boot_into_upgrade(cluster, 3)
     cluster.run(60)
@@ -72,7 +71,6 @@ def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-3")
 @pytest.mark.parametrize(("reboot_seconds", "operator_is_down"), [(600, True), (3, False)])
 def test_pause_survives_reboot(cluster, reboot_seconds, operator_is_down):
     claim = boot_into_upgrade(cluster, operator_is_down=operator_is_down)
@@ -87,7 +85,6 @@ def test_pause_survives_reboot(cluster, reboot_seconds, operator_is_down):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-3")
 def test_claim_fails_if_cordoned_node_does_not_come_back(cluster):
     claim = boot_into_upgrade(cluster)
     cluster.call_in_loop(cluster.simulated_machine("m").crash)
@@ -97,7 +94,6 @@ def test_claim_fails_if_cordoned_node_does_not_come_back(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("PAUSE-4")
 def test_pause_ends_after_24_hours(cluster):
     claim = boot_into_upgrade(cluster)
     skip_ahead(cluster, hours=23, minutes=58)
@@ -109,7 +105,6 @@ def test_pause_ends_after_24_hours(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-1")
 def test_timers_resume_when_node_is_uncordoned_but_still_unusable(cluster):
     claim = boot_into_upgrade(cluster)
     cluster.set_taints(STARTUP_TAINT)
@@ -122,7 +117,6 @@ def test_timers_resume_when_node_is_uncordoned_but_still_unusable(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-1")
 @pytest.mark.parametrize(
     "value",
     [
@@ -152,7 +146,6 @@ def set_pause(cluster, pause, *, paused):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-6")
 @pytest.mark.parametrize("pause", ["dry run", "freeze without end"])
 def test_claim_keeps_its_time_through_weeks_of_pause(cluster, pause):
     cluster.add_machine(boot_seconds=5)
@@ -172,7 +165,6 @@ def test_claim_keeps_its_time_through_weeks_of_pause(cluster, pause):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-6")
 def test_freeze_keeps_overdue_startup_job_of_superseded_claim(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=2000)

@@ -16,8 +16,6 @@ from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
-pytestmark = pytest.mark.requirement("CLAIM-239")
-
 STARTUP_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
 PAST_ALL_TIMEOUTS = 1500
 """Seconds after which the readiness gate, the claim's deadline and the stuck transition timer would have expired."""
@@ -236,7 +234,6 @@ def test_claim_times_out_when_machine_has_pending_shutdown_of_earlier_claim(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-7")
 @pytest.mark.parametrize(
     ("call", "boot_seconds", "restarts"),
     [(Call.ADOPT, 300, True), (Call.ADOPT, 3, False)],
@@ -257,7 +254,6 @@ def test_claim_keeps_waiting_while_machine_reboots(cluster, call, boot_seconds, 
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=90)
 
 
-@pytest.mark.requirement("STORAGE-4")
 def test_waiting_machine_keeps_its_node_and_cordon_during_a_long_network_partition(cluster):
     start_machine_without_slot(cluster)
     claim = create_slot_and_claim(cluster)
@@ -275,7 +271,6 @@ def test_waiting_machine_keeps_its_node_and_cordon_during_a_long_network_partiti
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("PAUSE-8")
 @pytest.mark.parametrize("not_ready_first", [True, False])
 def test_claim_waits_while_kubelet_runs_but_node_is_not_ready(cluster, not_ready_first):
     start_machine_without_slot(cluster)
@@ -291,7 +286,6 @@ def test_claim_waits_while_kubelet_runs_but_node_is_not_ready(cluster, not_ready
     assert cluster.condition(cluster.refetch(claim), "Waiting").reason == "NodeNotReady"
 
 
-@pytest.mark.requirement("PAUSE-8")
 @pytest.mark.matrix
 @pytest.mark.parametrize("obstacle", ["foreign lock", "invalid slot"])
 def test_claim_for_running_machine_outlasts_obstacle(cluster, obstacle):
@@ -311,7 +305,6 @@ def test_claim_for_running_machine_outlasts_obstacle(cluster, obstacle):
     assert cluster.commands() == []
 
 
-@pytest.mark.requirement("PAUSE-8")
 def test_claim_keeps_waiting_when_pending_shutdown_is_damaged(cluster):
     start_machine_without_slot(cluster)
     claim = create_slot_and_claim(cluster)

@@ -29,7 +29,6 @@ def all_jobs_finished(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-99", "FIELD-59")
 @pytest.mark.parametrize(("job_seconds", "newer_claim_after"), [(0.5, 0), (90, 50)])
 def test_newer_claim_reuses_startup_in_progress(cluster, job_seconds, newer_claim_after):
     cluster.add_machine()
@@ -63,7 +62,6 @@ def test_newer_claim_reports_waiting_while_previous_job_runs(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-100")
 def test_failed_power_on_is_repeated_for_newer_claim(cluster):
     cluster.add_machine(boot_seconds=200)
     cluster.set_power_script("on", "m", seconds=5, code=1)
@@ -76,7 +74,6 @@ def test_failed_power_on_is_repeated_for_newer_claim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-100")
 def test_power_on_is_repeated_when_previous_job_was_deleted(cluster):
     cluster.add_machine(boot_seconds=200)
     old = claim_until_power_on(cluster)
@@ -88,7 +85,6 @@ def test_power_on_is_repeated_when_previous_job_was_deleted(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-100")
 def test_previous_job_that_cannot_start_delays_newer_claim_only_briefly(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", image_missing=True)
@@ -103,7 +99,6 @@ def test_previous_job_that_cannot_start_delays_newer_claim_only_briefly(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-100")
 def test_newer_claim_powers_on_machine_that_lost_power_during_boot(cluster):
     cluster.add_machine(boot_seconds=20, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
     claim_until_power_on(cluster)
@@ -118,7 +113,6 @@ def test_newer_claim_powers_on_machine_that_lost_power_during_boot(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-100")
 def test_newer_claim_powers_on_machine_that_lost_power_after_ready(cluster):
     cluster.add_machine()
     old = cluster.claim_and_wait_until_ready()
@@ -131,7 +125,6 @@ def test_newer_claim_powers_on_machine_that_lost_power_after_ready(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-99")
 def test_reused_startup_that_times_out_fails_newer_claim_and_powers_off(cluster):
     cluster.add_machine(never_boots=True)
     claim_until_power_on(cluster)
@@ -201,7 +194,6 @@ def advance_and_restart(cluster, crasher, seconds=0.5):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-99")
 def test_crash_at_any_write_during_reuse_causes_no_second_power_on():
     """The startup Job is still running. The fault campaign covers reuse after the Job has finished."""
     writes = run_reuse(0)

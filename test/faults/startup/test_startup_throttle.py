@@ -69,7 +69,6 @@ def claim_each(cluster, names=MACHINE_NAMES, interval=2):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-172")
 def test_circuit_limits_concurrent_boots_and_starts_oldest_claim_first(cluster):
     limit = 2
     add_machines(cluster, limit)
@@ -79,7 +78,6 @@ def test_circuit_limits_concurrent_boots_and_starts_oldest_claim_first(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-172")
 def test_circuit_limit_is_shared_across_pools(cluster):
     cluster.apply_group("other")
     add_machines(cluster, names=("a",))
@@ -88,7 +86,6 @@ def test_circuit_limit_is_shared_across_pools(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-174")
 def test_waiting_condition_names_circuit_and_clears_when_boot_starts(cluster):
     add_machines(cluster, names=("a", "b"))
     _, second = claim_each(cluster, ("a", "b"))
@@ -111,7 +108,6 @@ def waiting_condition(cluster, name):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-174")
 def test_queued_boot_does_not_fail_when_wait_exceeds_boot_timeout(cluster):
     add_machines(cluster)
     for name in MACHINE_NAMES:
@@ -139,7 +135,6 @@ def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-176")
 def test_stuck_boot_blocks_circuit_only_until_its_deadline(cluster):
     add_machines(cluster, names=("a", "b"))
     cluster.set_behaviour("a", boot_seconds=100000.0)
@@ -152,7 +147,6 @@ def test_stuck_boot_blocks_circuit_only_until_its_deadline(cluster):
     cluster.until("ready", lambda: cluster.phase(second) == "ready")
 
 
-@pytest.mark.requirement("CLAIM-176")
 def test_older_claim_blocked_by_lock_does_not_block_circuit(cluster):
     """The blocked claim has no deadline, so it could otherwise block the circuit forever."""
     add_machines(cluster, names=("a", "b"))
@@ -182,7 +176,6 @@ def test_evaluating_the_guards_does_not_queue_a_startup(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-176")
 def test_deleting_queued_claim_lets_next_claim_start(cluster):
     add_machines(cluster, names=("a", "b", "c"))
     first, second, third = claim_each(cluster, ("a", "b", "c"))
@@ -193,7 +186,6 @@ def test_deleting_queued_claim_lets_next_claim_start(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-178")
 def test_smallest_circuit_limit_applies_and_mismatch_is_reported(cluster):
     add_machines(cluster, limit=3, names=("a", "b"))
     add_machines(cluster, limit=1, names=("c",))
@@ -236,7 +228,6 @@ class PreviousLeader:
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-175")
 @pytest.mark.parametrize("crash_at", [0, 2, 4, 6])
 @pytest.mark.matrix
 def test_startup_job_of_previous_leader_is_detected_before_power_on(cluster, crash_at):
@@ -258,7 +249,6 @@ def test_startup_job_of_previous_leader_is_detected_before_power_on(cluster, cra
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-173")
 def test_boot_spacing_separates_power_on_commands_in_pool(cluster):
     cluster.apply_group(bootSpacing="45s")
     for name in MACHINE_NAMES:
@@ -273,7 +263,6 @@ def test_boot_spacing_separates_power_on_commands_in_pool(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-177")
 def test_operator_restart_keeps_boot_order_and_limit(cluster):
     add_machines(cluster)
     claims = claim_each(cluster, ("d", "c", "b", "a"))

@@ -87,7 +87,6 @@ def running(server, options):
     assert not thread.is_alive()
 
 
-@pytest.mark.requirement("RECLAIM-1")
 def test_matching_process_adds_reclaim_annotation_to_node(
     control_plane, namespace, node, server, write_config, tmp_path
 ):

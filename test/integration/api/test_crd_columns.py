@@ -30,7 +30,6 @@ def table(api, base_path):
     return create_and_list
 
 
-@pytest.mark.requirement("CLAIM-231", "STATE-77")
 def test_slot_columns_show_phase_pool_claim_and_last_claim(table):
     (row,) = table(
         "nodes",
@@ -86,7 +85,6 @@ def test_slot_columns_show_phase_pool_claim_and_last_claim(table):
     }
 
 
-@pytest.mark.requirement("CLAIM-231")
 def test_claim_columns_show_future_deadline(table):
     (row,) = table(
         "nodeclaims",
@@ -119,7 +117,6 @@ def test_claim_columns_show_future_deadline(table):
     }
 
 
-@pytest.mark.requirement("CLAIM-231", "FIELD-52")
 def test_deleting_claim_shows_time_since_deletion(api, base_path):
     claims = f"{base_path}/nodeclaims"
     body = {
@@ -137,7 +134,6 @@ def test_deleting_claim_shows_time_since_deletion(api, base_path):
     api.patch(f"{claims}/w1-7f4b9c00", {"metadata": {"finalizers": None}})
 
 
-@pytest.mark.requirement("CLAIM-231")
 def test_group_columns_show_sizes(table):
     frozen = {**TRANSITION_TIME, "type": "Frozen", "status": "True", "reason": "Frozen", "message": "until 18:00"}
     status = {"slots": 3, "on": 1, "off": 2, "target": 0, "health": "healthy", "lastScaleAction": "1 -> 0"}

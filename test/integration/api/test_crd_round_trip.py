@@ -412,7 +412,6 @@ def has_value(value, names):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL_OBJECTS[:-1], ids=IDS[:-1])
 def test_example_sets_every_schema_field(full):
     """Every field has a value, so the round trip below covers it. The last example only adds a few fields."""
@@ -427,7 +426,6 @@ def test_example_sets_every_schema_field(full):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL_OBJECTS, ids=IDS)
 def test_round_trip_preserves_spec_and_status(api, collection_path, full):
     body = full.to_json()

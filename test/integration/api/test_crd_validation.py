@@ -264,7 +264,6 @@ def create_valid(api, collection_path):
     return create
 
 
-@pytest.mark.requirement("CLAIM-92", "CLAIM-215", "CLAIM-225", "FAULT-97", "FAULT-131", "FIELD-118")
 @pytest.mark.parametrize(("plural", "name", "change", "field", "value", "fix"), INVALID_CASES)
 @pytest.mark.matrix
 def test_invalid_spec_is_rejected_with_field_value_and_fix(
@@ -293,14 +292,12 @@ def test_slot_accepts_an_unquoted_quantity_and_capitals_in_an_annotation_key(cre
     assert (spec.node_capacity, spec.node_annotations) == ({"cpu": "16"}, {"Example.com/Note": "a b"})
 
 
-@pytest.mark.requirement("CLAIM-230")
 def test_server_defaults_match_model_defaults(create_valid):
     assert Group.from_json(create_valid(GROUPS, "w3")).spec == Group().spec
     plain = Node.from_json(body(NODES, "w3"))
     assert Node.from_json(create_valid(NODES, "w3")).spec == plain.spec
 
 
-@pytest.mark.requirement("CLAIM-11")
 @pytest.mark.parametrize(
     ("change", "expected_error"),
     [
@@ -316,7 +313,6 @@ def test_claim_slot_call_and_group_are_immutable(api, base_path, create_valid, c
     assert expected_error in str(rejected.value)
 
 
-@pytest.mark.requirement("SCHEDULE-28")
 def test_five_spot_manifest_can_be_created_disabled_and_deleted(api, collection_path):
     path = collection_path(ScheduledMachine)
     api.create(path, body(SCHEDULES, "from-before", {**LOOSEST_FIVE_SPOT_SPEC, "slotRef": None}))
@@ -336,7 +332,6 @@ def test_scheduled_machine_slot_ref_is_immutable(api, collection_path, create_va
     assert "slotRef is immutable: delete this ScheduledMachine and create a new one" in str(rejected.value)
 
 
-@pytest.mark.requirement("CLAIM-121")
 def test_claim_deadline_can_be_cleared_and_set(api, base_path, create_valid):
     create_valid(CLAIMS, "c3", {"deadlineAt": "2026-03-04T09:53:15.123456Z", "maxNodeProvisionTime": "15m"})
     path = f"{base_path}/{CLAIMS}/c3"
@@ -354,13 +349,11 @@ def test_shutdown_attempts_can_be_reset(api, base_path, create_valid):
     assert NodeClaim.from_json(reset).status.last_shutdown_attempt_at is None
 
 
-@pytest.mark.requirement("CLAIM-22", "STATE-61")
 def test_status_is_dropped_on_create(api, base_path, create_valid):
     create_valid(CLAIMS, "c5")
     assert api.get(f"{base_path}/{CLAIMS}/c5")["status"] == {"observedGeneration": -1}
 
 
-@pytest.mark.requirement("CLAIM-238")
 @pytest.mark.parametrize("status", [{"phase": "running"}, {"shutdownAttempts": -1}])
 def test_invalid_claim_status_is_rejected(api, base_path, create_valid, status):
     create_valid(CLAIMS, "c6")
@@ -370,7 +363,6 @@ def test_invalid_claim_status_is_rejected(api, base_path, create_valid, status):
     assert rejected.value.status["details"]["causes"][0]["field"].removeprefix("status.") in status
 
 
-@pytest.mark.requirement("FAULT-98")
 def test_strict_validation_names_misspelled_field(api, base_path):
     misspelled = body(NODES, "w4")
     misspelled["spec"]["kubernetesNodename"] = "w4"

@@ -66,7 +66,6 @@ def examples_in_tests():
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CHANGE-15")
 @pytest.mark.parametrize("page", DRIVER_PAGES)
 def test_every_example_on_a_driver_page_is_run_by_a_test(examples_in_tests, page):
     examples = [example for example in examples_in_tests if example.page == page]
@@ -81,13 +80,11 @@ def test_every_example_on_a_driver_page_is_run_by_a_test(examples_in_tests, page
     assert [body.get("metadata", body) for body in not_run] == [], "run each document with PageSlot or PageYaml"
 
 
-@pytest.mark.requirement("CHANGE-15")
 def test_every_driver_has_a_docs_page():
     # For example, the page of the driver wakeOnLan is wake-on-lan.md.
     assert {re.sub("([A-Z])", r"-\1", name).lower() + ".md" for name in DRIVERS} <= set(DRIVER_PAGES)
 
 
-@pytest.mark.requirement("CHANGE-15")
 @pytest.mark.parametrize("page", DRIVER_PAGES)
 def test_driver_page_ends_with_what_it_was_tested_with(page):
     heading, *lines = (DOCS / "guides" / "power" / page).read_text("utf-8").rpartition("\n## ")[2].splitlines()

@@ -8,8 +8,6 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.spotschedules.v1alpha1 import TimeBasedSpotSchedule
 from homelab_autoscaler.schedule.parser import validate_spec
 
-pytestmark = pytest.mark.requirement("SCHEDULE-28")
-
 OBJECTS = {
     ScheduledMachine: (five_spot.scheduled_machine(), five_spot.active_status()),
     TimeBasedSpotSchedule: (five_spot.time_based_schedule(), five_spot.time_based_status()),

@@ -113,7 +113,6 @@ def dry_run_create(api, path, body):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-118")
 def test_accepted_pod_spec_builds_valid_job_regardless_of_other_slots(api):
     neighbours = []
     numbers = itertools.count()

@@ -35,7 +35,6 @@ def first_call_indexes(env, *methods):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-93")
 @pytest.mark.parametrize("method", sorted(set(ALL_CALLS) - {"Refresh"}))
 def test_every_call_works_before_the_first_refresh(env, method):
     env.group(slots=2)
@@ -44,7 +43,6 @@ def test_every_call_works_before_the_first_refresh(env, method):
     getattr(env.cloud._stub, method)(ALL_CALLS[method], timeout=5)
 
 
-@pytest.mark.requirement("CLAIM-204")
 @pytest.mark.parametrize("method", ["PricingNodePrice", "PricingPodPrice", "NodeGroupGetOptions"])
 def test_optional_calls_are_unimplemented_unless_configured(env, method):
     env.group(slots=1)
@@ -171,7 +169,6 @@ def test_error_message_names_the_group(env):
         env.cloud.target_size("nowhere")
 
 
-@pytest.mark.requirement("FAULT-85", "FIELD-24")
 def test_timed_out_increase_leaves_no_claim(env):
     env.group(slots=2)
     never = threading.Event()

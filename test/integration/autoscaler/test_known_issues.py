@@ -16,7 +16,6 @@ from homelab_simulation.autoscaler.provider_client import CallError, fake_node
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-91", "FIELD-22")
 def test_options_never_have_zero_provision_time(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=1, scaleDownUtilizationThreshold="0.7")
@@ -35,7 +34,6 @@ def test_options_are_unimplemented_unless_group_sets_some(env, generation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-23")
 @pytest.mark.parametrize("generation", [Generation.V1_35, Generation.V1_36])
 @pytest.mark.parametrize("spec", [{}, {"scaleDownUnneededTime": "5m"}], ids=["flags", "options"])
 def test_options_make_newer_autoscalers_replace_a_starting_node(env, generation, spec):
@@ -85,7 +83,6 @@ def test_machine_failing_during_scale_down_keeps_its_group(env, generation):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-17")
 def test_provider_id_is_never_reformatted(env):
     env.group(slots=1)
     env.provider_ids["lab-0"] = "azure:////Three/or/Four//slashes"
@@ -138,7 +135,6 @@ def test_oversized_decrease_keeps_running_machines(env):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-26")
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_34, Generation.V1_35])
 def test_broken_group_does_not_block_pending_pods(env, generation):
     env.restart_autoscaler(generation=generation)
@@ -175,7 +171,6 @@ def test_target_size_drops_on_delete_nodes_before_node_is_removed(env):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-92", "FIELD-148")
 def test_deleting_machine_stays_deleting_after_autoscaler_restart(env):
     env.group(slots=2)
     env.off_time = 600.0
@@ -243,7 +238,6 @@ def test_increase_returns_while_claims_are_still_pending(env):
     assert {claim.phase for claim in env.claims()} == {"pending"}
 
 
-@pytest.mark.requirement("FAULT-86")
 def test_parallel_duplicate_deletions_lower_target_once(env):
     env.group(slots=2)
     for _ in range(2):
@@ -275,7 +269,6 @@ def test_gpu_label_is_empty_without_gpu_capacity(env):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-90")
 def test_failed_node_deletion_is_retried(env):
     env.group(slots=1)
     name = env.pod()

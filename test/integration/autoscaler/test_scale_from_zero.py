@@ -61,7 +61,6 @@ def test_permanent_taint_requires_toleration(env):
     assert len(env.requested_slots()) == 1
 
 
-@pytest.mark.requirement("FIELD-30")
 def test_readiness_taints_do_not_block_scale_up(env):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
     env.group(slots=1, nodeReadinessTaints=[taint], nodeTaints=[taint])
@@ -83,7 +82,6 @@ def test_node_with_startup_taint_counts_as_upcoming(env):
     assert env.requested_slots() == [slot]
 
 
-@pytest.mark.requirement("FIELD-27")
 def test_ready_node_with_not_ready_taint_counts_as_upcoming(env):
     env.group(slots=2)
     env.pod()

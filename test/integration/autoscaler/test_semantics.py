@@ -66,7 +66,6 @@ def test_max_size_limits_scale_up_after_autoscaler_restarts(env):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-15")
 @pytest.mark.parametrize("provider_id", ["", "k3s://lab-0", "azure:///subscriptions/A/lab-0"])
 def test_node_with_any_provider_id_counts_as_registered(env, provider_id):
     env.group(slots=1)
@@ -165,7 +164,6 @@ def test_failed_startup_is_cleaned_up_after_autoscaler_restart(env):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-25")
 def test_machine_that_never_registers_is_released_and_retried(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=2)
@@ -243,7 +241,6 @@ def test_node_keeps_its_group_until_deleted(env, every_generation):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-92")
 def test_scale_down_completes_after_autoscaler_restart(running):
     env = running
     env.off_time = 300.0
@@ -259,7 +256,6 @@ def test_scale_down_completes_after_autoscaler_restart(running):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-92")
 def test_scale_up_completes_after_autoscaler_restart(env):
     env.group(slots=1)
     env.pod()
@@ -282,7 +278,6 @@ def test_group_without_options_uses_autoscaler_flags(env):
     assert options.startup_time == flags.max_node_startup_time
 
 
-@pytest.mark.requirement("FAULT-91")
 def test_options_are_complete_for_every_autoscaler_version(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=1, scaleDownUnneededTime="3m", maxNodeProvisionTime="25m")
@@ -378,7 +373,6 @@ def test_scale_down_disabled_annotation_protects_manual_claim(env):
     assert env.requested_slots() == ["lab-0"]
 
 
-@pytest.mark.requirement("FAULT-96")
 def test_claim_follows_slot_to_another_group(running):
     env = running
     env.group("other")

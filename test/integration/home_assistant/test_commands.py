@@ -16,8 +16,6 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.keep_off import KeepOff
 from kube_sandbox.apiserver import Fault
 
-pytestmark = pytest.mark.requirement("SEC-902")
-
 
 def run(lab, cached, switch, payload=b"ON", *, age=0):
     """Turn on a switch of a device that was built from `cached`."""

@@ -50,7 +50,6 @@ def probe(port, path):
         connection.close()
 
 
-@pytest.mark.requirement("SEC-901")
 def test_switches_boot_reclaim_freeze_and_release_a_machine(lab, home, start_bridge):
     machine, client, namespace = lab.machine, lab.pool.client, lab.pool.namespace
     start_bridge("--freeze-duration=90m")
@@ -80,7 +79,6 @@ def test_switches_boot_reclaim_freeze_and_release_a_machine(lab, home, start_bri
     assert lab.commands == ["on", "off"]
 
 
-@pytest.mark.requirement("SEC-902")
 def test_bad_commands_change_nothing(lab, broker, home, start_bridge):
     machine, namespace = lab.machine, lab.pool.namespace
     base = f"homelab-autoscaler/home/machine_{namespace}_"
@@ -114,7 +112,6 @@ def test_bad_commands_change_nothing(lab, broker, home, start_bridge):
     assert "retained commands are ignored" in bridge.log()
 
 
-@pytest.mark.requirement("SEC-902")
 def test_flood_ends_with_the_last_command_and_causes_few_actions(lab, home, start_bridge):
     bridge = start_bridge()
     topic = home.command_topic(lab.machine, "keep-on")
@@ -125,7 +122,6 @@ def test_flood_ends_with_the_last_command_and_causes_few_actions(lab, home, star
     assert bridge.log().count("keep-on") < 300
 
 
-@pytest.mark.requirement("SEC-902")
 def test_forged_messages_are_overwritten_and_their_cleanup_is_limited(lab, home, start_bridge):
     length = 10_000
     limit = MAX_STORED_TOPICS_LENGTH // length
@@ -212,7 +208,6 @@ def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, 
         restarted.send(lab.machine, "keep-on", "ON", "Done")
 
 
-@pytest.mark.requirement("SEC-903")
 def test_tls_login_and_acl_problems_are_logged_and_fixed_without_a_restart(lab, broker, start_bridge, tmp_path):
     (credentials := tmp_path / "credentials").mkdir()
     (credentials / "ca.crt").write_text(broker.stranger)
@@ -251,7 +246,6 @@ def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, b
     home.until(lambda: not home.retained)
 
 
-@pytest.mark.requirement("SEC-906")
 def test_copy_with_the_same_uids_stops_and_stays_stopped_while_the_original_restarts(lab, home, start_bridge):
     original, port = start_bridge(), free_port()
     home.until_state(lab.machine)
@@ -268,7 +262,6 @@ def test_copy_with_the_same_uids_stops_and_stays_stopped_while_the_original_rest
     assert (probe(port, "/readyz"), probe(port, "/healthz")) == (500, 200)
 
 
-@pytest.mark.requirement("SEC-906")
 def test_rebuilt_cluster_takes_the_topics_only_after_the_command_in_its_log(lab, broker, home, start_bridge):
     owner = "homelab-autoscaler/home/owner"
     stored = {owner: "another-uid", "homelab-autoscaler/home/pool_a_b/state": "{}"}

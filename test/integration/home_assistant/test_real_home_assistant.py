@@ -183,7 +183,6 @@ def announce_plain_switches(client, lab):
         client.publish(topics.config(device), json.dumps(config), retain=True)
 
 
-@pytest.mark.requirement("SEC-905")
 @pytest.mark.parametrize("installation", ["new", "upgraded"])
 def test_area_actions_and_voice_commands_reach_only_keep_on(lab, broker, home, start_bridge, installation):
     machine, freeze = lab.machine.replace("-", "_"), "switch.pool_pool_freeze"
@@ -212,7 +211,6 @@ def test_area_actions_and_voice_commands_reach_only_keep_on(lab, broker, home, s
     assert (home.exposed(), home.complaints()) == ({keep_on}, [])
 
 
-@pytest.mark.requirement("SEC-905")
 def test_action_on_all_switches_changes_only_keep_on(lab, home, start_bridge):
     client, namespace, machine = lab.pool.client, lab.pool.namespace, lab.machine.replace("-", "_")
     keep_off = f"switch.{machine}_keep_off"
@@ -258,7 +256,6 @@ def test_number_keeps_a_machine_off_for_hours(lab, home, start_bridge):
     assert home.complaints() == []
 
 
-@pytest.mark.requirement("SEC-906")
 def test_copy_of_the_cluster_leaves_the_devices_alone(lab, home, start_bridge):
     keep_on = f"switch.{lab.machine.replace('-', '_')}_keep_on"
     original = start_bridge()

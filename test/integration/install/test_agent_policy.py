@@ -108,7 +108,6 @@ def is_denied_by_policy(response):
     return status == 403 and f"ValidatingAdmissionPolicy '{AGENT_POLICY_NAME}'" in body.get("message", "")
 
 
-@pytest.mark.requirement("RECLAIM-15")
 @pytest.mark.parametrize("write_method", WRITE_METHODS)
 def test_agent_can_request_reclaim_of_own_node(agents, admin, http, write_method):
     status, response = modify_node(http, write_method, OWN_NODE, RECLAIM_REQUEST)
@@ -118,7 +117,6 @@ def test_agent_can_request_reclaim_of_own_node(agents, admin, http, write_method
     admin.patch(f"/api/v1/nodes/{OWN_NODE}", {"metadata": {"annotations": dict.fromkeys(AGENT_ANNOTATIONS)}})
 
 
-@pytest.mark.requirement("RECLAIM-15", "FIELD-180", "FIELD-187")
 @pytest.mark.parametrize("write_method", WRITE_METHODS)
 def test_agent_cannot_request_reclaim_of_other_node(agents, admin, http, write_method):
     assert is_denied_by_policy(modify_node(http, write_method, OTHER_NODE, RECLAIM_REQUEST))
@@ -126,7 +124,6 @@ def test_agent_cannot_request_reclaim_of_other_node(agents, admin, http, write_m
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-187")
 @pytest.mark.parametrize(
     ("write_method", "change"),
     [

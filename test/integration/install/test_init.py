@@ -101,7 +101,6 @@ def ipmi_flags(bmc):
 
 @pytest.mark.slow
 @pytest.mark.partners
-@pytest.mark.requirement("SEC-8")
 def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
     mini, server = lab.machine("mini"), lab.machine("server")
     with lab.device(OpenSshMachine) as sshd, lab.device(IpmiBmc) as bmc:
@@ -152,7 +151,6 @@ def test_only_machines_that_pass_the_offered_power_test_stop_waiting(lab):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-8")
 def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
     server = lab.machine("server")
     control_plane = {"metadata": {"name": "cp", "labels": {"node-role.kubernetes.io/control-plane": ""}}}
@@ -249,7 +247,6 @@ def test_variants_cover_every_driver():
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-8")
 def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_accept(lab):
     flags = [flag for number, variant in enumerate(VARIANTS) for flag in variant_flags(lab, number, *variant)]
 
@@ -460,7 +457,6 @@ def test_second_machine_on_one_device_is_rejected(lab):
 
 @pytest.mark.partners
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-8")
 def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
     first, second = lab.machine("1"), lab.machine("2")
     with lab.device(IpmiBmc) as bmc:

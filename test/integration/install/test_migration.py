@@ -1,6 +1,5 @@
 """Test of the v1alpha1 migration in docs/guides/kustomize.md. It deletes CRDs, so it has its own control plane."""
 
-import pytest
 import yaml
 from runtime_helpers import eventually
 from typer.testing import CliRunner
@@ -31,7 +30,6 @@ def wait_until_served(api, version, plural):
     return path
 
 
-@pytest.mark.requirement("CLAIM-229")
 def test_migrated_pool_is_accepted_by_new_crds(tmp_path):
     with running_control_plane() as plane:
         api = plane.api()

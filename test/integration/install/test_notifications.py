@@ -29,7 +29,6 @@ def subject_of(notification):
     return notification["slot"] or notification["message"].split(" of ")[1].split(" expires ")[0]
 
 
-@pytest.mark.requirement("SEC-9")
 def test_manager_sends_each_notification_once_without_leaking_url(installed, pool, tmp_path):
     stuck = installed.add_machine(pool, "stuck", on=True, slot={"shutdown": "fails"})
     dead = installed.add_machine(pool, "dead", slot={"startup": "fails", "shutdown": "fails"})

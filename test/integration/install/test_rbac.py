@@ -216,7 +216,6 @@ def count_name_taken_events(installed):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-134", "CHANGE-14")
 def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
     """No request is denied and no permission is unused, in a scenario that triggers every kind of request."""
     inspected.kubectl("apply", "-k", str(ROOT / "config" / "agent"))
@@ -274,7 +273,6 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-603")
 def test_slot_in_an_unprepared_namespace_names_the_fix_and_recovers(inspected):
     inspected.kubectl("create", "namespace", "attic")
     inspected.kubectl("apply", "-f", "-", stdin=yaml.safe_dump_all(all_namespaces_roles(InstallNamespaces())))

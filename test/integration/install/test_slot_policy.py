@@ -13,7 +13,7 @@ from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch, SystemClock
 
-pytestmark = [pytest.mark.any_control_plane, pytest.mark.requirement("NODEMETA-10")]
+pytestmark = pytest.mark.any_control_plane
 
 RECORDS = {
     f"{names.GROUP}/{name}": "from the operator"
@@ -60,7 +60,6 @@ def operator(installed):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-514")
 @pytest.mark.parametrize("user", ["author", "administrator"])
 def test_only_operator_can_set_or_change_annotations(installed, operator, user_client, user):
     client = user_client if user == "author" else installed.client

@@ -116,7 +116,6 @@ def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path,
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("OPS-1")
 def test_documented_restore_commands_freeze_the_pool_and_delete_only_lifecycle_jobs(world):
     client = world.client
     (group,) = client.list(Group, POOLS_NAMESPACE).items

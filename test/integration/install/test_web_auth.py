@@ -111,7 +111,6 @@ def test_operator_that_may_not_verify_tokens_exits_and_names_the_helm_value(insp
     assert "webUI.enabled=true" in result.stderr.splitlines()[-1]
 
 
-@pytest.mark.requirement("SEC-210")
 def test_bearer_token_is_required_over_tls_and_the_reader_role_shows_all_namespaces(cluster, site):
     assert site.server.expiry()["server"] > site.clock.now() + EXPIRY_WARNING
     ca = cluster.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE).decode_entry("ca.crt")
@@ -133,7 +132,6 @@ def test_bearer_token_is_required_over_tls_and_the_reader_role_shows_all_namespa
     after_cache_expiry(site, may_read, "the role applies")
 
 
-@pytest.mark.requirement("SEC-213")
 def test_session_works_on_another_replica_and_ends_with_a_sign_out(cluster, site):
     token, browser = new_token(cluster, "phone"), CookieClient(site.port)
     link = browser.page("/dashboard/machines/a/b").headers["Location"]
@@ -163,7 +161,6 @@ def test_sign_in_explains_bad_tokens_and_redirects_only_to_the_web_ui(cluster, s
         assert browser.sign_in(token, f"?next={target}").headers["Location"] == "/dashboard"
 
 
-@pytest.mark.requirement("SEC-217")
 def test_token_of_the_operator_is_rejected(cluster, site):
     token = cluster.client.request_token(OPERATOR_NAMESPACE, MANAGER_USER.rpartition(":")[2], 600)
     browser = CookieClient(site.port)
@@ -172,7 +169,6 @@ def test_token_of_the_operator_is_rejected(cluster, site):
     assert browser.page().status == 303
 
 
-@pytest.mark.requirement("SEC-213")
 @pytest.mark.parametrize("cause", ["revoked", "expired"])
 def test_session_and_its_stream_end(cluster, site, cause):
     browser = CookieClient(site.port)
@@ -188,7 +184,6 @@ def test_session_and_its_stream_end(cluster, site, cause):
         assert b"news" not in live.read()
 
 
-@pytest.mark.requirement("SEC-218")
 def test_invalid_tokens_wait_in_one_queue_that_sessions_do_not_use(cluster, site, monkeypatch):
     browser, identify = CookieClient(site.port), ClusterAccess.identify
     browser.sign_in(new_token(cluster, "patient"))
@@ -223,7 +218,6 @@ def test_session_outlasts_an_outage_of_the_api_server(cluster, site, monkeypatch
     after_cache_expiry(site, lambda: browser.page().status == 200, "the session works again")
 
 
-@pytest.mark.requirement("SEC-214")
 def test_proxy_secret_is_read_for_each_request_and_streams_end(cluster, tmp_path):
     file = tmp_path / "secret"
     with pytest.raises(UsageError, match="--web-user-header"):
@@ -252,7 +246,6 @@ def web_ui_secret(cluster):
     return cluster.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE)
 
 
-@pytest.mark.requirement("SEC-220")
 def test_code_works_once_when_two_replicas_race_and_outlasts_a_restart(cluster, monkeypatch):
     both_have_read, patch = threading.Barrier(2), sign_in_codes.patch_metadata
 
@@ -273,7 +266,6 @@ def test_code_works_once_when_two_replicas_race_and_outlasts_a_restart(cluster, 
         assert CookieClient(restarted.port).redeem(unused.lower().replace("-", " ")).status == 303
 
 
-@pytest.mark.requirement("SEC-212", "SEC-220")
 def test_guesses_and_forged_requests_change_nothing_and_codes_expire(cluster, site):
     code, late = (web_login(cluster.kubeconfig, device).code for device in ("guessed", "late"))
     browser, secret = CookieClient(site.port), web_ui_secret(cluster)
@@ -293,7 +285,6 @@ def test_guesses_and_forged_requests_change_nothing_and_codes_expire(cluster, si
     assert not [key for key in web_ui_secret(cluster).data if key.startswith("sign-in")]
 
 
-@pytest.mark.requirement("SEC-218")
 @pytest.mark.exhaustive
 def test_guessed_codes_wait_in_one_queue_that_sessions_do_not_use(cluster, site, monkeypatch):
     browser, started, proceed = CookieClient(site.port), [], threading.Event()
@@ -314,7 +305,6 @@ def test_guessed_codes_wait_in_one_queue_that_sessions_do_not_use(cluster, site,
     assert (len(started), {each.result().status for each in flood}) == (1, {503})
 
 
-@pytest.mark.requirement("SEC-213")
 @pytest.mark.parametrize(("flags", "days"), [([], 14), (["--for=400d"], 400)])
 def test_session_of_a_code_lasts_as_long_as_requested(cluster, site, monkeypatch, flags, days):
     browser, login = CookieClient(site.port), web_login(cluster.kubeconfig, f"days-{days}", *flags)
@@ -328,7 +318,6 @@ def test_session_of_a_code_lasts_as_long_as_requested(cluster, site, monkeypatch
     assert browser.page().status == 303
 
 
-@pytest.mark.requirement("SEC-221")
 def test_revoking_a_device_ends_its_stream_and_its_unused_code(cluster, site):
     browser = CookieClient(site.port)
     lost, unused, kept = (web_login(cluster.kubeconfig, device).code for device in ("lost", "unused", "lost-2"))
@@ -361,7 +350,6 @@ def test_web_login_explains_bad_input_and_creates_nothing(cluster):
     assert cluster.client.list(ServiceAccount).items == accounts
 
 
-@pytest.mark.requirement("SEC-218")
 @pytest.mark.exhaustive
 def test_code_works_while_an_anonymous_token_is_being_reviewed(cluster, site, monkeypatch):
     code, started, proceed = web_login(cluster.kubeconfig, "busy").code, threading.Event(), threading.Event()

@@ -37,7 +37,6 @@ def first_claim(pool, slot):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-23", "STATE-143")
 @pytest.mark.usefixtures("manager")
 def test_second_active_claim_is_rejected_with_documented_message(installed, pool, user_client):
     slot = installed.add_machine(pool, "seed", boot_seconds=60)
@@ -57,14 +56,12 @@ def test_second_active_claim_is_rejected_with_documented_message(installed, pool
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-85")
 @pytest.mark.usefixtures("manager")
 def test_webhook_and_policies_check_both_versions_of_a_schedule(installed):
     assert_both_versions_are_validated(installed)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-29", "STATE-144", "FAULT-112", "FIELD-132")
 @pytest.mark.usefixtures("manager")
 def test_webhook_does_not_block_deletes_status_or_finalizers(installed, pool, user_client):
     slot = installed.add_machine(pool, "kept", boot_seconds=60)
@@ -81,7 +78,6 @@ def test_webhook_does_not_block_deletes_status_or_finalizers(installed, pool, us
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-122", "FIELD-188")
 @pytest.mark.usefixtures("manager")
 def test_users_cannot_use_manager_credentials_or_create_adopt_claims(installed, pool, user_client):
     pod = {"image": "local", "serviceAccount": MANAGER}
@@ -99,7 +95,6 @@ def test_users_cannot_use_manager_credentials_or_create_adopt_claims(installed, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-215", "FAULT-133")
 @pytest.mark.usefixtures("manager")
 def test_creating_reclaim_requires_reclaim_verb(installed, pool, user_client):
     slot = installed.add_machine(pool, "owned")

@@ -8,7 +8,6 @@ from homelab_autoscaler.install.roles import MANAGER
 pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
-@pytest.mark.requirement("CLAIM-24", "CLAIM-69", "STATE-145", "FAULT-110", "FAULT-122", "FIELD-134")
 def test_controllers_enforce_rules_when_webhook_was_down(installed, pool, user_client):
     slot = installed.add_machine(pool, "blind", boot_seconds=60)
     create_claim(user_client, "one", slot)

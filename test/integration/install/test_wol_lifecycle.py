@@ -25,7 +25,6 @@ def world(tmp_path):
         yield world
 
 
-@pytest.mark.requirement("FIELD-5")
 def test_claim_sends_wake_packet_and_slot_records_address(world):
     pool = world.pool()
     pool.create_group()

@@ -267,14 +267,12 @@ RESTRICTED_CONTAINER = {
     ],
     ids=lambda value: value.rpartition("/")[2] if isinstance(value, str) and "/" in value else "",
 )
-@pytest.mark.requirement("SEC-611")
 def test_host_network_is_denied_for_modified_wake_pod(send, path, value, expected_error):
     response = create_pod(send, CONTROLLER, with_field(pod(), path, value))
     assert re.search(expected_error, response[1])
     assert response[0] == 403
 
 
-@pytest.mark.requirement("SEC-611")
 def test_probe_pod_must_use_the_operator_image(send):
     probe = with_field(pod(action=PowerAction.QUERY), f"{CONTAINER}/image", "busybox")
     assert is_denied_by(WAKE_IMAGE_POLICY, create_pod(send, CONTROLLER, probe))

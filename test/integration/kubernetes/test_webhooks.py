@@ -104,7 +104,6 @@ def test_webhook_receives_defaulted_object_and_denial_reaches_client(api, hook, 
     assert [item["operation"] for item in hook["seen"]] == ["CREATE", "UPDATE", "DELETE"]
 
 
-@pytest.mark.requirement("FAULT-111")
 def test_failed_webhook_call_follows_failure_policy(api, register_webhook, widgets, widget, retry_until_accepted):
     other = base64.b64encode(self_signed("127.0.0.1").certificate).decode()
     register_webhook(clientConfig={"url": "https://127.0.0.1:1/x", "caBundle": other}, timeoutSeconds=2)

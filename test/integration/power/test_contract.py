@@ -10,8 +10,6 @@ from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
 
-pytestmark = pytest.mark.requirement("CHANGE-15")
-
 
 def test_every_driver_is_covered():
     tried = {kind.driver for kind in DEVICES}
@@ -50,7 +48,6 @@ def test_driver_sends_one_command_and_confirms_the_result(runner, device, action
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-710")
 def test_transcript_of_a_probe_shows_the_settings_the_exchange_and_the_state(runner, device):
     transcript = runner.record_transcript()
     assert runner.switch(device, PowerAction.QUERY) is ExitCode.DONE, runner.messages
@@ -84,7 +81,6 @@ def test_rejected_command_is_reported_as_rejected(runner, device, action):
     assert runner.switch(device, action) is ExitCode.REJECTED, runner.messages
 
 
-@pytest.mark.requirement("SEC-701")
 @pytest.mark.parametrize("kind", ECHOING_DEVICES, ids=lambda kind: kind.__name__)
 @pytest.mark.matrix
 def test_driver_quotes_nothing_from_a_device_that_echoes_its_credentials(runner, tmp_path, monkeypatch, kind):

@@ -21,8 +21,6 @@ from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
 
-pytestmark = pytest.mark.requirement("CHANGE-15")
-
 FOREVER = 1000
 """More state reports than one Job asks for."""
 OPPOSITE = {PowerAction.ON: "off", PowerAction.OFF: "on"}

@@ -136,7 +136,6 @@ def test_ssh_command_on_another_host_powers_the_machine_on(runner, tmp_path):
         assert "exited with code 1 (sudo: a password is required)" in runner.messages[-1]
 
 
-@pytest.mark.requirement("SEC-707")
 def test_ssh_rejects_a_host_with_a_different_key(runner, tmp_path):
     with SshMachine(tmp_path) as host:
         result = CliRunner().invoke(app, ["hostkey", "127.0.0.1", "--port", str(host.port)])

@@ -92,7 +92,6 @@ LARGE_RESPONSES = {
 }
 
 
-@pytest.mark.requirement("SEC-702")
 @pytest.mark.parametrize("response", LARGE_RESPONSES)
 def test_large_http_response_is_dropped_before_it_fills_memory(open_driver, response):
     with sending(*LARGE_RESPONSES[response]) as port:
@@ -104,7 +103,6 @@ def test_large_http_response_is_dropped_before_it_fills_memory(open_driver, resp
             driver.power_on()
 
 
-@pytest.mark.requirement("SEC-702")
 @pytest.mark.parametrize("start", [OK + b"A: ", OK + b"\r\n"], ids=["header", "body"])
 def test_response_that_arrives_byte_by_byte_times_out(open_driver, limit_requests, start):
     limit_requests(0.1)
@@ -112,7 +110,6 @@ def test_response_that_arrives_byte_by_byte_times_out(open_driver, limit_request
         open_driver("proxmox", {"address": f"http://127.0.0.1:{port}", **VM}).read()
 
 
-@pytest.mark.requirement("SEC-702")
 @pytest.mark.parametrize(
     ("headers", "body", "expected"),
     [
@@ -132,7 +129,6 @@ def test_unusual_http_body_gives_a_state_or_a_driver_error(open_driver, headers,
     assert result == expected
 
 
-@pytest.mark.requirement("SEC-702")
 def test_endless_redfish_pagination_is_an_error(open_driver):
     with (
         ScriptedServer({"": {"Members@odata.nextLink": "/more"}}) as bmc,
@@ -142,7 +138,6 @@ def test_endless_redfish_pagination_is_an_error(open_driver):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-702")
 def test_ssh_output_is_neither_stored_nor_compressed(runner, tmp_path):
     class Flooding(SshMachine):
         async def _run(self, process):
@@ -159,7 +154,6 @@ def test_ssh_output_is_neither_stored_nor_compressed(runner, tmp_path):
     assert host.compression == "none"
 
 
-@pytest.mark.requirement("SEC-702")
 @pytest.mark.parametrize("compression", [grpc.Compression.NoCompression, grpc.Compression.Gzip])
 def test_large_talos_reply_is_neither_read_nor_decompressed(open_driver, tmp_path, monkeypatch, compression):
     class Flooding(TalosMachine):
@@ -180,7 +174,6 @@ def test_large_talos_reply_is_neither_read_nor_decompressed(open_driver, tmp_pat
     assert [len(reply) < MAX_REPLY_BYTES for reply in replies] == [True] * (compression is grpc.Compression.Gzip)
 
 
-@pytest.mark.requirement("SEC-703")
 @pytest.mark.parametrize(
     "challenge",
     [
@@ -210,7 +203,6 @@ def test_gen1_shelly_with_a_password_names_the_kind_to_use(runner, tmp_path):
     assert "set kind: shelly-gen1" in runner.messages[-1]
 
 
-@pytest.mark.requirement("SEC-704")
 @pytest.mark.parametrize("link", ["{}/x", "//{host}/x", "@{host}/x", "/\\{host}/x"])
 @pytest.mark.parametrize("field", ["Location", "@odata.id", "nextLink", "target"])
 def test_link_from_a_device_never_leads_to_another_host(open_driver, link, field):
@@ -230,7 +222,6 @@ def test_link_from_a_device_never_leads_to_another_host(open_driver, link, field
     assert other.logins == []
 
 
-@pytest.mark.requirement("SEC-705")
 def test_ipmi_does_not_fall_back_to_version_1_5(open_driver):
     requests = []
     with ipmi_bmc(requests, has_version_2=False) as port, pytest.raises(CredentialsError, match=r"IPMI 2\.0"):
@@ -238,7 +229,6 @@ def test_ipmi_does_not_fall_back_to_version_1_5(open_driver):
     assert requests == []
 
 
-@pytest.mark.requirement("SEC-705")
 def test_snmp_does_not_send_a_community_if_the_secret_has_a_v3_user(open_driver, tmp_path, limit_requests):
     limit_requests(1)
     pdu, datagrams = Pdu(tmp_path), []
@@ -250,7 +240,6 @@ def test_snmp_does_not_send_a_community_if_the_secret_has_a_v3_user(open_driver,
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-706")
 @pytest.mark.parametrize("watts", [-1, -60, -1e308, 1e308])
 def test_impossible_power_draw_neither_removes_power_nor_is_reported(runner, tmp_path, monkeypatch, watts):
     with Shelly(tmp_path) as plug:
@@ -298,7 +287,6 @@ def run_job(runner, folder, script, step, *, debug=False):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-701")
 def test_log_of_a_job_contains_only_its_termination_message(runner, tmp_path):
     message = "invalid settings: the driver failed with an unexpected ValueError"
     assert run_job(runner, tmp_path, NOISY_JOB, DriverStep("plug", {})) == (f"{message}\n", "", message)
@@ -313,7 +301,6 @@ sys.exit(main(["power", "probe"]))
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-702")
 def test_job_reports_and_exits_before_a_huge_mqtt_packet_fills_its_memory(runner, tmp_path):
     connack, header_of_256_mib_packet = b"\x20\3\0\0\0", b"\x30\xff\xff\xff\x7f"
     with sending(connack + header_of_256_mib_packet, b"x" * 65536) as port:
@@ -323,7 +310,6 @@ def test_job_reports_and_exits_before_a_huge_mqtt_packet_fills_its_memory(runner
     assert message == "connection failed: the device sent too much data before a command was sent"
 
 
-@pytest.mark.requirement("SEC-707")
 def test_corrupted_tls_response_to_a_command_is_unconfirmed(open_driver, tmp_path):
     now = datetime.now(UTC)
     pair = issue_server_certificate(create_ca("home", now, timedelta(days=1)), ["127.0.0.1"], now, timedelta(days=1))

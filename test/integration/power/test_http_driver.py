@@ -192,7 +192,6 @@ def test_get_that_changes_the_state_is_not_repeated_or_redirected_after_an_uncle
     assert api.targets == ["/on"]
 
 
-@pytest.mark.requirement("SEC-704")
 def test_credentials_do_not_follow_a_redirect_to_another_host(runner):
     with (
         Api({"": "on"}) as other,

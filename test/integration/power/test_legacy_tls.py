@@ -118,7 +118,6 @@ def test_opt_in_works_for_other_drivers_and_current_servers(runner, power_on):
     assert power_on("current", "caSecretName", legacyTls=True) is ExitCode.DONE, runner.messages
 
 
-@pytest.mark.requirement("SEC-707")
 @pytest.mark.parametrize(
     ("field", "change"),
     [

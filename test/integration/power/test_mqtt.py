@@ -62,7 +62,6 @@ def tuya(plug, monkeypatch):
 
 # paho does not close the socket of a failed TLS handshake.
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
-@pytest.mark.requirement("SEC-707")
 def test_broker_certificate_is_verified_against_the_ca(runner, plug):
     secure = {"broker": f"mqtts://127.0.0.1:{plug.secure_port}", "caSecretName": "device"}
     assert (

@@ -49,7 +49,6 @@ def test_probe_reports_a_key_that_is_not_authorized(runner, tmp_path):
 
 
 @pytest.mark.parametrize("user", ["root", "admin"])
-@pytest.mark.requirement("SEC-708")
 def test_probe_opens_no_session(runner, tmp_path, user):
     with SshMachine(tmp_path) as host:
         code, result = probe_device(runner, host, user=user)
@@ -88,7 +87,6 @@ def test_talos_probe_checks_the_role_of_the_certificate(runner, tmp_path, monkey
 
 
 @pytest.mark.partners
-@pytest.mark.requirement("SEC-708")
 @pytest.mark.parametrize("user", ["root", "nobody"])
 def test_key_from_init_can_only_power_off(runner, tmp_path, user):
     with OpenSshMachine(tmp_path, forced_by=None, sudo_rule="NOPASSWD: {bin}/systemctl poweroff") as host:
@@ -108,7 +106,6 @@ def test_key_from_init_can_only_power_off(runner, tmp_path, user):
 
 
 @pytest.mark.partners
-@pytest.mark.requirement("SEC-708")
 def test_key_from_init_runs_only_the_commands_of_the_slots(runner, tmp_path):
     start, stop = 'echo "it\'s $((1 + 1))" >>/mnt/ran', "for word in a b; do\n  echo $word >>/mnt/ran\ndone\n"
     with OpenSshMachine(tmp_path, forced_by=None) as host:

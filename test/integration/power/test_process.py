@@ -180,7 +180,6 @@ def test_job_reports_its_result_in_exit_code_and_termination_message(
     assert bmc.commands() == (["on"] if message_prefix.startswith("on") else [])
 
 
-@pytest.mark.requirement("SEC-710")
 def test_job_that_changes_the_power_state_writes_no_transcript(bmc, main):
     """`main` checks that the log has only the termination message."""
     step = DriverStep("redfish", bmc.settings() | {"secretName": "x"})

@@ -142,7 +142,6 @@ def test_http_command_uses_the_parameters_that_the_device_supports(run, device, 
     assert server.bodies == bodies
 
 
-@pytest.mark.requirement("SEC-704")
 def test_proxy_from_the_environment_is_ignored(run, monkeypatch):
     with ScriptedServer({}) as proxy, ScriptedServer(MOVED) as server:
         monkeypatch.setenv("http_proxy", proxy.address)

@@ -26,7 +26,6 @@ def test_slow_bmc_is_polled_until_the_machine_is_on(runner, bmc):
     assert "powered on" in runner.messages[-1]
 
 
-@pytest.mark.requirement("SEC-707")
 def test_certificate_is_verified_by_ca_or_fingerprint_unless_disabled(runner, bmc):
     assert runner.switch(bmc, PowerAction.OFF, {**bmc.secrets, "ca.crt": bmc.stranger}) is ExitCode.CREDENTIALS
     assert "is not trusted" in runner.messages[-1]

@@ -32,7 +32,6 @@ def cluster(api):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("STATE-15")
 def test_increase_makes_one_write_per_machine_and_delete_makes_two(cluster, api):
     cluster.group(slots=3)
     with cluster.provider() as provider:
@@ -88,7 +87,6 @@ def test_own_writes_stay_visible_while_the_watch_is_stalled(cluster, api):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-205")
 def test_refresh_fails_but_reads_succeed_while_the_api_server_is_unreachable(cluster, api):
     cluster.group(slots=1)
     with cluster.provider() as provider:

@@ -28,7 +28,6 @@ def cluster(control_plane, installed_crds, namespace):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-67")
 def test_increase_and_decrease_are_visible_in_the_next_call(cluster):
     cluster.group(slots=3)
     with cluster.provider() as provider:
@@ -42,7 +41,6 @@ def test_increase_and_decrease_are_visible_in_the_next_call(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-81")
 def test_created_claim_passes_the_schema_and_has_deadline_and_ttl(cluster):
     cluster.group(slots=1)
     with cluster.provider() as provider:
@@ -53,7 +51,6 @@ def test_created_claim_passes_the_schema_and_has_deadline_and_ttl(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-70")
 def test_delete_removes_a_pending_claim_and_marks_a_committed_one_as_deleting(cluster):
     cluster.group(slots=2)
     with cluster.provider() as provider:
@@ -71,7 +68,6 @@ def test_delete_removes_a_pending_claim_and_marks_a_committed_one_as_deleting(cl
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-37", "STATE-147", "FAULT-95")
 def test_concurrent_providers_never_claim_a_slot_twice(cluster):
     cluster.group(slots=6)
     with cluster.provider() as one, cluster.provider() as other:

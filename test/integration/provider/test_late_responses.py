@@ -20,7 +20,6 @@ def delete_on_create(store):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-77")
 def test_claim_deleted_before_create_returns_is_not_counted(store, stub, delete_on_create):
     store.listeners.append(delete_on_create)
     size_request = pb.NodeGroupTargetSizeRequest(id="lab")

@@ -44,7 +44,6 @@ def client_context(provider, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-208")
 def test_unfinished_handshakes_do_not_lock_out_the_autoscaler(provider, stub):
     assert group_ids(stub) == ["lab"]
     with contextlib.ExitStack() as stack:
@@ -54,7 +53,6 @@ def test_unfinished_handshakes_do_not_lock_out_the_autoscaler(provider, stub):
         assert group_ids(stack.enter_context(provider.stub())) == ["lab"]
 
 
-@pytest.mark.requirement("SEC-208")
 def test_clients_over_the_limit_are_disconnected_and_open_ones_keep_working(provider, stub, client_context):
     def is_served():
         connection = stack.enter_context(client_context.wrap_socket(connect(provider), server_hostname="127.0.0.1"))
@@ -70,7 +68,6 @@ def test_clients_over_the_limit_are_disconnected_and_open_ones_keep_working(prov
         eventually(is_served)
 
 
-@pytest.mark.requirement("SEC-208")
 def test_continuation_flood_before_the_settings_apply_ends_the_connection(provider, client_context):
     headers = b"\0\1a\1b" * 3000
     flood = http2_frame(1, 0, 1) + http2_frame(9, 0, 1, headers) * (MAX_UNACKNOWLEDGED_BYTES // len(headers) + 1)
@@ -81,7 +78,6 @@ def test_continuation_flood_before_the_settings_apply_ends_the_connection(provid
             pass
 
 
-@pytest.mark.requirement("SEC-208")
 def test_oversized_request_is_rejected(stub):
     with pytest.raises(grpc.RpcError) as caught:
         stub.NodeGroupTargetSize(pb.NodeGroupTargetSizeRequest(id="x" * (MAX_REQUEST_BYTES + 1024)), timeout=20)
@@ -95,7 +91,6 @@ def test_request_just_under_the_size_limit_reaches_the_service(stub):
     assert caught.value.code() is grpc.StatusCode.NOT_FOUND
 
 
-@pytest.mark.requirement("SEC-208")
 def test_compressed_request_is_rejected(stub):
     request = pb.NodeGroupTargetSizeRequest(id="x" * 10_000)
     with pytest.raises(grpc.RpcError) as caught:
@@ -103,7 +98,6 @@ def test_compressed_request_is_rejected(stub):
     assert caught.value.code() is grpc.StatusCode.UNIMPLEMENTED
 
 
-@pytest.mark.requirement("SEC-208")
 def test_error_does_not_repeat_a_long_request(stub):
     with pytest.raises(grpc.RpcError) as caught:
         stub.NodeGroupTargetSize(pb.NodeGroupTargetSizeRequest(id="x" * 100_000), timeout=20)
@@ -111,7 +105,6 @@ def test_error_does_not_repeat_a_long_request(stub):
     assert len(caught.value.details()) <= 2000
 
 
-@pytest.mark.requirement("SEC-208")
 @pytest.mark.parametrize(
     ("count", "code"),
     [

@@ -45,13 +45,11 @@ def test_client_secret_is_sufficient_to_connect(provider):
         assert [group.id for group in list_groups(channel).nodeGroups] == ["lab"]
 
 
-@pytest.mark.requirement("CLAIM-206", "FAULT-125")
 def test_client_without_a_certificate_is_rejected(provider):
     ca = ca_secret(provider).decode_entry("tls.crt")
     assert rejection_of(provider.address, grpc.ssl_channel_credentials(ca)).code() is grpc.StatusCode.UNAVAILABLE
 
 
-@pytest.mark.requirement("FAULT-125")
 def test_client_certificate_from_another_ca_is_rejected(provider):
     now = datetime.now(UTC)
     foreign = create_ca("somebody", now, timedelta(days=1))
@@ -78,7 +76,6 @@ def test_rejected_connections_are_logged_with_the_reason(pool):
         assert "did not return a certificate" in report["last_reason"]
 
 
-@pytest.mark.requirement("FAULT-125", "SEC-207")
 def test_client_certificate_with_another_name_is_rejected(provider):
     secret = ca_secret(provider)
     now = datetime.now(UTC)
@@ -88,7 +85,6 @@ def test_client_certificate_with_another_name_is_rejected(provider):
     assert error.code() is grpc.StatusCode.UNAVAILABLE
 
 
-@pytest.mark.requirement("SEC-207")
 def test_server_certificate_is_rejected_as_a_client_certificate(provider):
     assert rejection_of(provider.address, provider.credentials(role="server")).code() is grpc.StatusCode.UNAVAILABLE
 
@@ -173,7 +169,6 @@ def test_port_in_use_is_reported_with_a_fix(pool):
     assert "Set another --grpc-address" in str(caught.value)
 
 
-@pytest.mark.requirement("CLAIM-206")
 def test_plaintext_mode_logs_a_warning_and_creates_no_secrets(pool):
     options = ProviderOptions(address=LOCAL, plaintext=True)
     with (
@@ -198,7 +193,6 @@ def file_options(folder, server, client_ca):
     return ProviderOptions(address=LOCAL, **{name: str(folder / name) for name in files})
 
 
-@pytest.mark.requirement("SEC-207")
 def test_certificates_from_files_admit_only_cluster_autoscaler(pool, tmp_path):
     now, day = datetime.now(UTC), timedelta(days=1)
     ca = create_ca("lab", now, day)

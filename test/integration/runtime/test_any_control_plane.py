@@ -100,7 +100,6 @@ def test_all_patch_types_work_on_a_built_in_kind(client, unique):
     client.delete(CoreNode, unique)
 
 
-@pytest.mark.requirement("RUNTIME-37")
 def test_apply_conflicts_with_another_field_manager_unless_forced(client, unique):
     client.create(CoreNode(metadata=ObjectMeta(name=unique)))
 
@@ -128,7 +127,6 @@ def test_preconditions_protect_a_recreated_object(client, namespace):
     assert client.get(Job, "j", namespace).uid == second.uid
 
 
-@pytest.mark.requirement("RUNTIME-38")
 def test_unchanged_status_is_not_written_again(client, unique):
     node = client.create(CoreNode(metadata=ObjectMeta(name=unique)))
     written = client.patch_status(node, {"capacity": {"cpu": "4"}})
@@ -139,7 +137,6 @@ def test_unchanged_status_is_not_written_again(client, unique):
     client.delete(CoreNode, unique)
 
 
-@pytest.mark.requirement("RUNTIME-2")
 def test_long_list_is_paginated(client, namespace, monkeypatch):
     for number in range(7):
         client.create(job(f"j{number}", namespace))
@@ -245,7 +242,6 @@ def test_each_object_is_written_once(config, client, namespace, manager_for):
     assert {e.count for e in events} == {1}
 
 
-@pytest.mark.requirement("RUNTIME-72")
 def test_standby_becomes_leader_after_the_leader_stops(config, client, namespace, manager_for):
     def candidate():
         election = LeaderElectionOptions(name="lock", namespace=namespace, retry_period=0.2)
@@ -265,7 +261,6 @@ def test_standby_becomes_leader_after_the_leader_stops(config, client, namespace
     assert second.manager.leadership.transitions == first.manager.leadership.transitions + 1
 
 
-@pytest.mark.requirement("RUNTIME-80")
 def test_all_threads_end_when_the_manager_stops(config, namespace, manager_for):
     before = set(threading.enumerate())
     running = job_labeler(manager_for, config, namespace, health_address="127.0.0.1:0").start()
@@ -274,7 +269,6 @@ def test_all_threads_end_when_the_manager_stops(config, namespace, manager_for):
     eventually(lambda: {thread for thread in threading.enumerate() if thread.is_alive()} <= before)
 
 
-@pytest.mark.requirement("RUNTIME-93")
 def test_webhook_with_managed_certificates_denies_with_field_causes(config, client, namespace, unique):
     metrics = Metrics()
     clock = SystemClock()

@@ -94,7 +94,6 @@ def start_cache(embedded, captured_logs):
         cache.end()
 
 
-@pytest.mark.requirement("RUNTIME-18")
 @pytest.mark.parametrize(
     "fault",
     [
@@ -127,7 +126,6 @@ def test_cache_converges_despite_list_and_watch_faults(embedded, client, start_c
     eventually(lambda: node_cache.informer.pending == 0)
 
 
-@pytest.mark.requirement("FAULT-21", "FIELD-65", "RUNTIME-17")
 def test_stalled_watch_is_detected_and_reopened(embedded, client, start_cache):
     node_cache = start_cache(inactivity=0.3)
     eventually(node_cache.informer.has_synced)
@@ -159,7 +157,6 @@ def fault_on(verb, kind, **more):
     return Fault(kind=kind, verb=verb, resource="nodes", count=1, **more)
 
 
-@pytest.mark.requirement("FAULT-6")
 @pytest.mark.parametrize("kind", ["drop-reply", "reset"])
 def test_create_without_response_raises_and_a_read_shows_the_outcome(embedded, client, kind):
     embedded.add_fault(fault_on("create", kind))
@@ -261,7 +258,6 @@ def test_controller_converges_despite_patch_and_watch_faults(embedded, client, m
     assert running.end() is None
 
 
-@pytest.mark.requirement("FIELD-73", "RUNTIME-68")
 def test_reconcile_waits_until_the_cache_has_the_previous_write(embedded, client, manager_for, captured_logs):
     """Watch events are delayed, so without the consistency gate each requeue would repeat the write."""
     running = manager_for(load_config(str(embedded.kubeconfig)))
@@ -300,7 +296,6 @@ def leader_candidate(manager_for, embedded, lease=60, **options):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-35", "FIELD-81", "RUNTIME-74")
 def test_leader_that_cannot_renew_stops_and_rejects_writes(embedded, client, manager_for, captured_logs):
     leader = leader_candidate(manager_for, embedded, lease=4).start()
     eventually(leader.manager.leadership.is_leader)
@@ -319,7 +314,6 @@ def test_leader_that_cannot_renew_stops_and_rejects_writes(embedded, client, man
         group.request_stop()
 
 
-@pytest.mark.requirement("RUNTIME-73")
 def test_leader_survives_a_short_lease_outage(embedded, client, manager_for, captured_logs):
     leader = leader_candidate(manager_for, embedded).start()
     eventually(leader.manager.leadership.is_leader)
@@ -343,7 +337,6 @@ def test_namespaced_informer_ignores_other_namespaces(embedded, client, start_ca
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FAULT-29", "FIELD-84")
 def test_lease_is_renewed_while_other_requests_are_blocked(embedded, manager_for, captured_logs, monkeypatch):
     leader = leader_candidate(manager_for, embedded).start()
     eventually(leader.manager.leadership.is_leader)

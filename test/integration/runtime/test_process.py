@@ -83,7 +83,6 @@ def holder(client):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-5", "RUNTIME-79")
 def test_sigterm_exits_with_code_0_and_releases_the_lease(client, operator):
     process = operator("first")
     eventually(lambda: patch_count(client, "first") > 2, 30)
@@ -93,7 +92,6 @@ def test_sigterm_exits_with_code_0_and_releases_the_lease(client, operator):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RUNTIME-79")
 def test_second_signal_exits_a_hung_process(client, operator):
     process = operator("first", "hang")
     eventually(lambda: patch_count(client, "first") == 1, 30)
@@ -105,7 +103,6 @@ def test_second_signal_exits_a_hung_process(client, operator):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIELD-82", "RUNTIME-74")
 def test_lost_lease_exits_a_hung_process(embedded, client, operator):
     process = operator("first", "hang", lease=5)
     eventually(lambda: patch_count(client, "first") == 1, 30)
@@ -114,7 +111,6 @@ def test_lost_lease_exits_a_hung_process(embedded, client, operator):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RUNTIME-74")
 def test_paused_leader_starts_no_write_after_another_becomes_leader(embedded, client, operator):
     first = operator("first", lease=5)
     eventually(lambda: patch_count(client, "first") > 2, 30)

@@ -5,7 +5,6 @@ from capi.backend_harness import capi_cluster_body
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-54")
 def test_machine_is_removed_with_cluster_and_recreated_with_it(world):
     kinds = world.capi.kinds
     world.define()

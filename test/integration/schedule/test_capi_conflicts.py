@@ -85,7 +85,6 @@ def test_freed_name_is_noticed_within_five_minutes_or_on_spec_change(world):
     assert world.until("the Machine is created", lambda: "machine" in world.capi_objects) <= 1
 
 
-@pytest.mark.requirement("SCHEDULE-45")
 def test_creation_waits_for_terminating_object(world):
     kind = world.capi.kinds.chassis
     world.create(kind, body_of(world, "chassis", finalizers=["example.com/slow"]))
@@ -103,7 +102,6 @@ def test_creation_waits_for_terminating_object(world):
     world.wait_until_ready()
 
 
-@pytest.mark.requirement("SCHEDULE-46")
 def test_changing_kinds_of_running_machine_leaks_no_objects(world):
     world.define()
     world.wait_until_ready()
@@ -121,7 +119,6 @@ def test_changing_kinds_of_running_machine_leaks_no_objects(world):
     assert f"no kind KubeadmConfig in bootstrap.cluster.x-k8s.io/{version}. Install its" in world.reported()[1]
 
 
-@pytest.mark.requirement("SCHEDULE-46")
 def test_objects_without_machine_are_deleted_after_kind_change(world):
     """The spec's bootstrap kind changes while Machine creation is denied. Then the window closes."""
 

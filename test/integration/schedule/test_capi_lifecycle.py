@@ -36,7 +36,6 @@ def remove_control_plane(world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-38")
 @both_versions
 def test_window_creates_machine_and_closing_removes_all_objects(world):
     world.define()
@@ -55,7 +54,6 @@ def test_window_creates_machine_and_closing_removes_all_objects(world):
     assert not world.reconciler.errors
 
 
-@pytest.mark.requirement("SCHEDULE-44")
 def test_references_are_recorded_before_objects_are_created(world):
     world.define()
     world.wait_until_ready()
@@ -84,7 +82,6 @@ def test_machine_has_uid_annotation_and_labels(world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-47")
 def test_infrastructure_is_deleted_only_after_its_machine(world):
     """Cluster API deletes the objects that a Machine owns. The operator deletes only leftovers."""
     world.define()
@@ -108,7 +105,6 @@ def test_infrastructure_is_deleted_only_after_its_machine(world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-48")
 @both_versions
 def test_kill_switch_skips_drain(world):
     world.define()
@@ -142,7 +138,6 @@ def test_manually_deleted_machine_is_drained_and_recreated(world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-45")
 def test_leftover_infrastructure_is_not_reused(world):
     """The Machine is force-deleted in an open window, and its infrastructure is slow to stop."""
     world.define({"stopSeconds": 200})
@@ -226,7 +221,6 @@ def test_denied_deletion_is_reported_and_can_be_abandoned(world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-53")
 def test_foreground_deletion_still_waits_for_drain(world):
     """Argo CD uses foreground deletion, which immediately deletes all dependents."""
     world.define()
@@ -245,7 +239,6 @@ def test_foreground_deletion_still_waits_for_drain(world):
     assert world.capi_objects == []
 
 
-@pytest.mark.requirement("SCHEDULE-55")
 @both_versions
 def test_workload_cluster_node_is_drained_by_cluster_api(world):
     """The management cluster has an unrelated Node with the same name, which must not be modified."""
@@ -283,7 +276,6 @@ def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-48")
 def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_reports_its_timeout(world):
     world.define(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="10s")
     remove_control_plane(world)

@@ -22,7 +22,6 @@ def create_control_plane(world, running, requested):
     run_sync(world.admin.patch(f"{path}/home/status", {"status": {"version": running}}))
 
 
-@pytest.mark.requirement("SCHEDULE-80")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("world", "own", "running", "topology", "requested", "expected"),
@@ -54,7 +53,6 @@ def test_topology_version_is_used_when_the_control_plane_may_not_be_read(world):
     assert world.machine["spec"]["version"] == "v1.31.2"
 
 
-@pytest.mark.requirement("SCHEDULE-81")
 def test_each_object_gets_its_own_labels_and_annotations(world):
     spec = five_spot.scheduled_machine()["spec"]
     world.define(**{field: spec[field] for field in ("bootstrapSpec", "infrastructureSpec", "machineTemplate")})

@@ -11,7 +11,6 @@ def object_ref(world, kind):
     return {**group_field, "kind": kind.kind, "name": "web"}
 
 
-@pytest.mark.requirement("SCHEDULE-30")
 @pytest.mark.parametrize("is_open", [True, False])
 def test_five_spot_machine_is_reported_and_kept_until_it_is_adopted(world, is_open):
     """finos/5-spot sets an owner reference on the Machine, only labels on the other objects, and no annotation."""

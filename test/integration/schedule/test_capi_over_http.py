@@ -37,7 +37,6 @@ def client(control_plane):
     made.close()
 
 
-@pytest.mark.requirement("SCHEDULE-51")
 def test_machine_follows_window_reclaim_and_deletion(control_plane, namespace, client):
     """Nodes are cluster-scoped, so the machine is named after the unique test namespace."""
     control_plane.install_crds(CRDS)

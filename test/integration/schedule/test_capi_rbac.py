@@ -23,7 +23,6 @@ def grant(world):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-58")
 def test_lifecycle_needs_exactly_the_cluster_api_permissions():
     decisions = []
     with CapiBackendHarness(server=ApiServerOptions(rbac=True)) as world:

@@ -28,7 +28,6 @@ def is_reclaim_handled(world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-17")
 def test_reclaim_deletes_pods_then_disables_schedule_then_deletes_machine(world):
     world.define(killIfCommands=["java"])
     world.wait_until_ready()
@@ -49,7 +48,6 @@ def test_reclaim_deletes_pods_then_disables_schedule_then_deletes_machine(world)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-41")
 def test_reenabled_schedule_returns_machine_with_growing_delay(world):
     world.define()
     world.wait_until_ready()
@@ -70,7 +68,6 @@ def test_reenabled_schedule_returns_machine_with_growing_delay(world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("RECLAIM-53")
 @pytest.mark.parametrize("write", range(1, 4))
 def test_return_is_counted_once_despite_crash(world, write):
     world.define()
@@ -86,7 +83,6 @@ def test_return_is_counted_once_despite_crash(world, write):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-181")
 @pytest.mark.parametrize("world", ["v1beta1", "v1beta2"], indirect=True)
 def test_forged_node_ref_cannot_reclaim_another_node(world):
     world.define(killIfCommands=["java"])

@@ -32,7 +32,6 @@ def tainted_world(world):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-303")
 def test_invalid_record_of_applied_taints_is_reported(tainted_world):
     record = json.dumps([{"key": "k" * 2000, "effect": "Other"}])
     tainted_world.patch(resources.NODES, "web", {"metadata": {"annotations": {ANNOTATION_APPLIED_TAINTS: record}}})
@@ -54,7 +53,6 @@ def test_taints_follow_the_spec(tainted_world):
     assert tainted_world.read().status.applied_node_taints == []
 
 
-@pytest.mark.requirement("SCHEDULE-61")
 def test_foreign_taint_conflict_is_reported_and_other_taints_are_applied(tainted_world):
     set_taints_externally(tainted_world, {**GPU, "value": "a100"}, NIGHT)
     tainted_world.edit(nodeTaints=[NIGHT, GPU, {"key": "example.com/day", "effect": "NoSchedule"}])
@@ -72,7 +70,6 @@ def test_foreign_taint_conflict_is_reported_and_other_taints_are_applied(tainted
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-60")
 def test_identical_foreign_taint_is_not_adopted(tainted_world):
     set_taints_externally(tainted_world, GPU, NIGHT)
     tainted_world.edit(nodeTaints=[NIGHT, GPU])
@@ -104,7 +101,6 @@ def test_recreated_node_resets_taint_ownership(tainted_world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-59")
 def test_concurrently_added_taint_is_kept(tainted_world):
     """The Node changes between read and write, so the write conflicts and is recomputed."""
     original_observe = tainted_world.backend.observe
@@ -123,7 +119,6 @@ def test_concurrently_added_taint_is_kept(tainted_world):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-62")
 @pytest.mark.parametrize("world", ["v1beta1", "v1beta2"], indirect=True)
 def test_leftover_node_is_cordoned_between_windows_and_restored_on_deletion(tainted_world):
     """Cluster API keeps the Node when the Cluster has no control plane reference. The kubelet may keep running."""

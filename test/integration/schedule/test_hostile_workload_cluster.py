@@ -26,7 +26,7 @@ from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.testing.quick import QUICK_CLUSTER
 
-pytestmark = [pytest.mark.timeout(240), pytest.mark.requirement("WORKLOAD-6")]
+pytestmark = [pytest.mark.timeout(240)]
 
 NODE = {"metadata": {"name": "web", "uid": "1"}}
 UNENDING = b"HTTP/1.1 200 OK\r\n\r\n"
@@ -83,7 +83,6 @@ def test_slow_response_ends_at_the_deadline_and_stops_further_requests(monkeypat
             cluster.get_node("web")
 
 
-@pytest.mark.requirement("WORKLOAD-2")
 def test_watch_reports_a_changed_node_and_ends_an_outage():
     def respond(request):
         if b"watch=true" in request:

@@ -81,7 +81,6 @@ def drip():
         yield b"V"
 
 
-@pytest.mark.requirement("SEC-802")
 @pytest.mark.parametrize(
     ("chunks", "reason", "text"),
     [
@@ -98,7 +97,6 @@ def test_bad_reply_is_reported_without_its_text(serve, credentials, chunks, reas
     assert "hunter2" not in failure.message
 
 
-@pytest.mark.requirement("SEC-802")
 def test_reply_that_never_ends_times_out(serve):
     assert "timed out" in NutUps("127.0.0.1", serve(drip()), "rack").read(timeout=0.2).message
 
@@ -120,7 +118,6 @@ def test_unusable_secret_is_reported_and_can_be_fixed_without_a_restart(credenti
         assert ups.read(timeout=60) == Reading(charge=100)
 
 
-@pytest.mark.requirement("SEC-802")
 def test_pools_share_one_reading_while_another_ups_hangs(poller, readings):
     groups = [group("hanging", "b"), group("first", "a"), group("second", "a")]
     assert [poller.latest(entry) for entry in groups] == [None, None, None]

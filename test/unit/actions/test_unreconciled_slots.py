@@ -34,7 +34,6 @@ def test_reconciled_slot_gives_no_warning(make):
     assert unreconciled_slots_warning(FakeSlotClient(None), [reconciled], "lab") == ""
 
 
-@pytest.mark.requirement("FIELD-125")
 @pytest.mark.parametrize(
     ("others", "hint"),
     [

@@ -70,7 +70,6 @@ def all_schemas():
                 yield f"{kind}{path}", node
 
 
-@pytest.mark.requirement("CHANGE-3", "CHANGE-6", "CHANGE-12")
 def test_committed_crds_are_up_to_date():
     assert load_script("generate_crds").differing() == [], "run hack/generate_crds.py and commit what it writes"
 
@@ -110,7 +109,6 @@ def test_generated_yaml_matches_definitions():
     ] == definitions()
 
 
-@pytest.mark.requirement("SEC-301")
 def test_every_string_list_and_map_is_bounded():
     for path, node in all_schemas():
         bounded = {
@@ -124,7 +122,6 @@ def test_every_string_list_and_map_is_bounded():
         assert not bounded or bounded & node.keys(), path
 
 
-@pytest.mark.requirement("SEC-301")
 def test_every_duration_has_a_maximum():
     for path, node in all_schemas():
         if node.get("x-kubernetes-int-or-string") and path != "Node.spec.nodeCapacity[*]":
@@ -205,7 +202,6 @@ def test_no_spec_key_or_enum_value_is_yaml_boolean():
             assert not truths & {word.lower() for word in written}, f"{kind}.spec{path}"
 
 
-@pytest.mark.requirement("CLAIM-5")
 def test_slot_spec_has_no_desired_state_field():
     spec = dict(root_schemas())["Node"]["properties"]["spec"]["properties"]
     assert not {name for name in spec if "desired" in name.lower() or "state" in name.lower()}

@@ -30,7 +30,6 @@ def test_site_builds_strictly_and_loads_no_external_resources(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CHANGE-11")
 def test_cli_reference_is_up_to_date():
     run_python("hack/generate_cli.py", "--check")
 
@@ -41,3 +40,10 @@ def test_readme_is_short_and_its_links_and_make_targets_exist():
     assert [path for path in re.findall(r"\]\((?!https:)([^)#]+)", text) if not (ROOT / path).exists()] == []
     targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE)
     assert set(re.findall(r"(?:^|`)make ([\w-]+)", text, re.MULTILINE)) <= set(targets)
+
+
+def test_test_files_that_pages_name_exist():
+    pages = [*ROOT.glob("test/*.md"), *DOCS.glob("contributing/*.md")]
+    paths = {path for page in pages for path in re.findall(r"[` ](test/[\w./-]+)", page.read_text("utf-8"))}
+    assert paths
+    assert [path for path in paths if not (ROOT / path).exists()] == []

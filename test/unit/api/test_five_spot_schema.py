@@ -132,7 +132,6 @@ def stricter_keywords(ours, theirs):
         yield "x-kubernetes-preserve-unknown-fields"
 
 
-@pytest.mark.requirement("SCHEDULE-28")
 @pytest.mark.parametrize("path", ACCEPTED)
 def test_field_is_not_stricter_than_upstream(path):
     ours = dict(OUR_SCHEMAS[path])

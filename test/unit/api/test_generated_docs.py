@@ -34,7 +34,6 @@ def api_page(generator):
     return generator.api_page()
 
 
-@pytest.mark.requirement("CHANGE-5", "CHANGE-9", "CHANGE-16", "CHANGE-17")
 def test_committed_docs_are_up_to_date(generator):
     assert generator.differing() == [], "run hack/generate_docs.py and commit what it writes"
 
@@ -67,7 +66,6 @@ def test_decision_table_page_lists_every_rule(generator):
     assert [int(line.split("|")[1]) for line in lines] == [entry.number for entry in RULES]
 
 
-@pytest.mark.requirement("CHANGE-6")
 def test_api_reference_lists_every_field_of_every_kind(api_page):
     types = [*vars(v2alpha1).values(), *vars(v1beta1).values(), *spotschedules.KINDS]
     kinds = {kind for kind in types if isinstance(kind, type) and issubclass(kind, KubeObject)}

@@ -157,7 +157,6 @@ def test_unsupported_value_is_shortened():
     assert 0 < len(machine.spec.unsupported_reason) < 200
 
 
-@pytest.mark.requirement("SEC-302")
 @pytest.mark.parametrize("text", ["9999-12-31T23:59:59-23:59", "0001-01-01T00:00:00+23:59"])
 def test_any_duration_can_be_added_to_a_time_from_an_object(text):
     at = CoreNode.from_json({"metadata": {"creationTimestamp": text}}).metadata.creation_timestamp

@@ -3,7 +3,6 @@
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-import pytest
 import yaml
 
 from homelab_api import names
@@ -32,7 +31,6 @@ def load_samples(kind):
     return [kind.from_json(body) for body in found]
 
 
-@pytest.mark.requirement("CHANGE-6")
 def test_crd_kustomization_lists_every_crd():
     (body,) = load_documents("crd/kustomization.yaml")
     assert body["resources"] == [f"bases/{path.name}" for path in sorted((CONFIG / "crd" / "bases").glob("*.yaml"))]
@@ -45,7 +43,6 @@ def test_sample_kustomization_contains_only_groups_and_slots():
     assert kinds == {"Group", "Node"}
 
 
-@pytest.mark.requirement("CLAIM-211")
 def test_sample_pool_adopts_running_machines_and_explains_why():
     (group,) = load_samples(Group)
     assert group.spec.adopt_running_machines

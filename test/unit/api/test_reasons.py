@@ -89,12 +89,10 @@ def section_of(name):
     return SECTIONS.get(name) or next(text for text in SECTIONS.values() if f'<a id="{name.lower()}">' in text)
 
 
-@pytest.mark.requirement("CHANGE-1", "CHANGE-3")
 def test_every_reason_and_condition_has_an_anchor():
     assert without_anchor(entry.value for words in DOCUMENTED_ENUMS for entry in words) == set(), HOW_TO_ADD
 
 
-@pytest.mark.requirement("CHANGE-4")
 def test_every_event_has_an_anchor(sources):
     used = {text for path, nodes in sources for text in event_reasons(path, nodes)}
     assert without_anchor(used) == set(), HOW_TO_ADD

@@ -2,8 +2,6 @@
 
 import hashlib
 
-import pytest
-
 from homelab_api import names
 from homelab_api.crd import definitions
 from homelab_api.revision import FIELD_DIGESTS, SCHEMA_REVISION
@@ -19,7 +17,6 @@ def field_signatures(schema, path):
             yield from field_signatures(part, f"{path}.{name}")
 
 
-@pytest.mark.requirement("CHANGE-7")
 def test_schema_revision_matches_current_fields():
     crds = definitions()
     lines = [

@@ -287,7 +287,6 @@ def system_clock_reads(tree):
                 yield ast.unparse(node)
 
 
-@pytest.mark.requirement("CLAIM-208", "STATE-12")
 def test_decision_code_reads_only_allowed_status_fields(find):
     found = find(status_accesses)
     assert found, "the scan found no status reads at all"
@@ -299,7 +298,6 @@ def test_decision_code_reads_only_allowed_status_fields(find):
     assert unexpected == {}, "decisions must not depend on status: remove the read, or allow it here with a reason"
 
 
-@pytest.mark.requirement("CLAIM-208", "STATE-12")
 def test_decision_code_reads_only_allowed_conditions(find):
     found = find(condition_reads)
     assert found, "the scan found no condition reads at all"
@@ -307,14 +305,12 @@ def test_decision_code_reads_only_allowed_conditions(find):
     assert unexpected == {}, "decisions must not depend on conditions: remove the read, or allow it here with a reason"
 
 
-@pytest.mark.requirement("CLAIM-190", "STATE-24")
 def test_only_one_module_accesses_the_slot_history(find):
     found = find(history_accesses)
     paths = {path for field in found.keys() - SINGLE_READER_STATUS_FIELDS.keys() for path in found[field]}
     assert len(paths) == 1, found
 
 
-@pytest.mark.requirement("CLAIM-19", "CLAIM-207", "STATE-8")
 @pytest.mark.parametrize(
     ("scan", "writes"),
     [
@@ -329,7 +325,6 @@ def test_each_write_is_made_by_exactly_one_module(find, scan, writes):
     assert {write: found[write] for write in writes if len(found[write]) != 1} == {}
 
 
-@pytest.mark.requirement("CLAIM-55", "STATE-3")
 def test_decision_code_does_not_read_the_system_clock(find):
     # The reclaim agent runs on the machine itself and has no other clock.
     found = find(system_clock_reads)
@@ -342,7 +337,6 @@ def test_scan_detects_system_clock_reads():
     assert sorted(system_clock_reads(ast.parse(code))) == ["datetime.date.today", "datetime.now", "time.time"]
 
 
-@pytest.mark.requirement("STATE-24")
 @pytest.mark.parametrize(
     ("code", "seen"),
     [
@@ -357,7 +351,6 @@ def test_scan_detects_history_access(code, seen):
     assert list(history_accesses(ast.parse(code))) == seen
 
 
-@pytest.mark.requirement("STATE-13")
 @pytest.mark.parametrize(
     ("code", "seen"),
     [
@@ -375,7 +368,6 @@ def test_scan_detects_status_reads(code, seen):
     assert list(status_accesses(ast.parse(code))) == seen
 
 
-@pytest.mark.requirement("STATE-13")
 @pytest.mark.parametrize(
     ("code", "seen"),
     [

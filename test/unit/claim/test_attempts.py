@@ -25,7 +25,6 @@ def last_claim_summary(make, attempt, last_failure_at=None, **fields):
     )
 
 
-@pytest.mark.requirement("CLAIM-128", "STATE-88")
 @pytest.mark.parametrize(
     ("attempt", "last_failure_at", "expected"),
     [(1, -60, 2), (2, -60, 3), (3, -60, 4), (1, None, 1), (2, None, 1), (7, None, 1), (3, -1801, 1), (2, -90000, 3)],
@@ -42,20 +41,17 @@ def test_first_claim_of_slot_is_attempt_one(make):
     assert next_attempt(None, Call.INCREASE_SIZE, make.now, SETTINGS) == 1
 
 
-@pytest.mark.requirement("CLAIM-135", "STATE-92")
 def test_manual_claim_resets_attempts_only_when_exhausted(make):
     assert next_attempt(last_claim_summary(make, 3, -1), Call.MANUAL, make.now, SETTINGS) == 1
     assert next_attempt(last_claim_summary(make, 2, -1), Call.MANUAL, make.now, SETTINGS) == 3
 
 
-@pytest.mark.requirement("CLAIM-134")
 def test_slot_is_exhausted_from_third_failure_until_cooldown_ends(make):
     assert not is_exhausted(last_claim_summary(make, 2, -1), make.now, SETTINGS)
     assert is_exhausted(last_claim_summary(make, 3, -1799), make.now, SETTINGS)
     assert not is_exhausted(last_claim_summary(make, 3, -1800), make.now, SETTINGS)
 
 
-@pytest.mark.requirement("CLAIM-135")
 def test_zero_cooldown_keeps_slot_exhausted_until_manual_claim(make):
     forever = Settings(exhausted_after=0)
     assert is_exhausted(last_claim_summary(make, 3, -10_000_000), make.now, forever)
@@ -63,7 +59,6 @@ def test_zero_cooldown_keeps_slot_exhausted_until_manual_claim(make):
     assert next_attempt(last_claim_summary(make, 3, -10_000_000), Call.MANUAL, make.now, forever) == 1
 
 
-@pytest.mark.requirement("CLAIM-133")
 @pytest.mark.parametrize("reason", [reason for reason in Reason if reason in STARTUP_FAILURE_REASONS])
 def test_startup_failure_extends_streak(make, reason):
     power_request = {"powerRequestedAt": make.at(-600).isoformat()}
@@ -87,7 +82,6 @@ def test_missed_deadline_before_power_request_does_not_count(make):
     assert (summary.attempt, summary.last_failure_at) == (1, make.at(-900))
 
 
-@pytest.mark.requirement("CLAIM-133", "STATE-90")
 @pytest.mark.parametrize(
     "reason", ["Superseded", "SlotDeleted", "EmergencyReclaim", "AttemptLimitExceeded", "InvalidSlot"]
 )
@@ -97,7 +91,6 @@ def test_failure_unrelated_to_machine_leaves_streak_unchanged(make, reason):
     assert (summary.attempt, summary.last_failure_at) == (2, make.at(-900))
 
 
-@pytest.mark.requirement("CLAIM-132", "STATE-90")
 def test_completion_without_ready_does_not_reset_attempts(make):
     claim = make.claim(phase="completed", reason="NodeDeleted", attempt=3, finishedAt=make.at(0).isoformat())
     summary = summarize_claim(claim, last_claim_summary(make, 2, -900))
@@ -112,7 +105,6 @@ def test_summary_records_deletion_time(make, deleting, deleted_at):
     assert summarize_claim(claim, None).scaled_down_at == (make.at(deleted_at) if deleted_at else None)
 
 
-@pytest.mark.requirement("CLAIM-131")
 @pytest.mark.parametrize(("phase", "reason"), [("completed", "NodeDeleted"), ("failed", "MachineGone")])
 def test_reaching_ready_resets_streak_regardless_of_final_phase(make, phase, reason):
     claim = make.claim(

@@ -43,7 +43,6 @@ def add_claim(store, build_claim, slot, **options):
     return store.put(build_claim(slot, name=options.pop("name", "by-hand"), **options))
 
 
-@pytest.mark.requirement("CLAIM-127", "STATE-151")
 def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, settings, slot):
     claim = factory.create(slot, ClaimRequest(AUTOSCALER, timedelta(minutes=20)), read_at=clock.monotonic())
     assert claim.name == claim_name("w1", slot.uid, "")
@@ -57,20 +56,17 @@ def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, 
     assert not claim.committed
 
 
-@pytest.mark.requirement("CLAIM-110", "STATE-80")
 def test_deadline_is_at_least_boot_budget(factory, clock, settings, slot):
     claim = factory.create(slot, ClaimRequest(MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget)
 
 
-@pytest.mark.requirement("CLAIM-111", "STATE-80")
 def test_long_startup_job_timeout_extends_deadline(factory, clock, settings, store, make_slot):
     slot = store.put(make_slot("w2", startupPodSpec={"image": "wol", "timeoutSeconds": 400}))
     claim = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget + 100)
 
 
-@pytest.mark.requirement("CLAIM-30", "STATE-147")
 def test_second_create_fails_and_names_existing_claim(factory, clock, store, slot):
     first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     with pytest.raises(SlotTakenError, match=f'"w1" already has the active claim "{first.name}" in phase "pending"'):
@@ -78,7 +74,6 @@ def test_second_create_fails_and_names_existing_claim(factory, clock, store, slo
     assert [claim.uid for claim in active_claims(store)] == [first.uid]
 
 
-@pytest.mark.requirement("CLAIM-31")
 def test_create_waits_until_ended_claim_with_same_name_is_summarized(factory, clock, store, slot):
     first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     store.change(first, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
@@ -89,7 +84,6 @@ def test_create_waits_until_ended_claim_with_same_name_is_summarized(factory, cl
     assert second.name == claim_name("w1", slot.uid, first.uid)
 
 
-@pytest.mark.requirement("CLAIM-31")
 def test_create_fails_after_one_second_if_ended_claim_is_not_summarized(factory, clock, store, slot):
     first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     store.change(first, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
@@ -107,7 +101,6 @@ def test_create_proceeds_when_ended_claim_is_garbage_collected(factory, clock, s
     assert factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic()).name == first.name
 
 
-@pytest.mark.requirement("CLAIM-35")
 def test_name_of_cancelled_pending_claim_is_reused(factory, clock, store, slot):
     first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert factory.release(first, Reason.DELETED_BY_HAND)
@@ -116,7 +109,6 @@ def test_name_of_cancelled_pending_claim_is_reused(factory, clock, store, slot):
     assert second.uid != first.uid
 
 
-@pytest.mark.requirement("CLAIM-32")
 def test_create_rereads_slot_older_than_ten_seconds(factory, clock, store, slot):
     read_at = clock.monotonic()
     store.change(slot, {"status": {"lastClaim": {"name": "x", "uid": "ended", "phase": "completed"}}})
@@ -141,7 +133,6 @@ def test_create_fails_if_slot_is_being_deleted(factory, clock, store, slot):
         factory.create(deleting, MANUAL_REQUEST, read_at=clock.monotonic())
 
 
-@pytest.mark.requirement("CLAIM-33")
 def test_new_claim_is_deleted_if_older_active_claim_exists(factory, clock, store, slot, make_claim):
     other = add_claim(store, make_claim, slot, created=clock.now() - timedelta(seconds=30))
     with pytest.raises(SlotTakenError, match='active claim "by-hand"'):
@@ -149,7 +140,6 @@ def test_new_claim_is_deleted_if_older_active_claim_exists(factory, clock, store
     assert [claim.uid for claim in active_claims(store)] == [other.uid]
 
 
-@pytest.mark.requirement("CLAIM-33")
 def test_newer_pending_claim_is_deleted_in_favor_of_ours(factory, clock, store, slot, make_claim):
     store.faults.append(
         Fault(
@@ -199,7 +189,6 @@ def test_our_claim_is_deleted_if_newer_claim_starts_booting_first(factory, clock
     assert [claim.name for claim in active_claims(store)] == ["by-hand"]
 
 
-@pytest.mark.requirement("CLAIM-33")
 def test_concurrent_creates_leave_exactly_one_claim(factory, clock, store, settings, slot, make_slot):
     # The second creator read a different status.lastClaim. Its claim gets another name, so both creates succeed.
     stale = make_slot("w1", uid=slot.uid, status={"lastClaim": {"name": "x", "uid": "old", "phase": "completed"}})
@@ -222,7 +211,6 @@ def test_claims_of_other_slots_do_not_conflict(factory, clock, store, slot, make
     assert factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic()).slot_name == "w1"
 
 
-@pytest.mark.requirement("CLAIM-38")
 @pytest.mark.parametrize("error", LOST_REPLIES)
 def test_create_with_lost_response_makes_no_duplicate(factory, clock, store, slot, error):
     store.faults.append(Fault(error, verb="create", committed=True))
@@ -236,7 +224,6 @@ def test_create_is_retried_if_request_was_lost(factory, clock, store, slot):
     assert [other.uid for other in store.all(NodeClaim)] == [claim.uid]
 
 
-@pytest.mark.requirement("CLAIM-38")
 def test_create_with_lost_response_does_not_adopt_foreign_claim(factory, clock, store, slot, make_claim):
     name = claim_name("w1", slot.uid, "")
     store.faults.append(
@@ -266,7 +253,6 @@ def test_create_propagates_admission_denial(factory, clock, store, slot):
         factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
 
 
-@pytest.mark.requirement("CLAIM-95")
 def test_release_of_committed_claim_records_end_reason(factory, clock, store, slot, make_claim):
     claim = add_claim(store, make_claim, slot, phase="ready")
     assert factory.release(claim, Reason.NODE_DELETED)
@@ -300,7 +286,6 @@ def test_release_writes_drain_timeout_and_reason_in_one_patch(factory, store, sl
     assert [verb for verb, *_ in store.writes] == ["patch", "delete"]
 
 
-@pytest.mark.requirement("CLAIM-159")
 @pytest.mark.parametrize(
     ("stored", "requested", "expected"),
     [

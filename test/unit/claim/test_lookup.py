@@ -46,7 +46,6 @@ def sorted_names(found):
     return sorted(claim.name for claim in found)
 
 
-@pytest.mark.requirement("CLAIM-8")
 def test_claims_of_one_slot_are_listed_with_field_selector(store):
     reader = CountingReader(store)
     assert sorted_names(list_claims_for_slots(reader, "x", {"rack-1"})) == ["a", "c"]

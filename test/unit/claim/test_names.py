@@ -14,7 +14,6 @@ def test_claim_name_is_slot_name_plus_eight_hex_digits():
     assert int(name[-8:], 16) >= 0
 
 
-@pytest.mark.requirement("CLAIM-30")
 def test_claim_name_depends_only_on_slot_and_last_claim():
     first = names.claim_name("worker-01", UID, "a")
     assert names.claim_name("worker-01", UID, "a") == first
@@ -22,7 +21,6 @@ def test_claim_name_depends_only_on_slot_and_last_claim():
     assert names.claim_name("worker-01", "another-uid", "a") != first
 
 
-@pytest.mark.requirement("CLAIM-226")
 def test_name_is_shortened_only_above_limit():
     assert names.truncate_name("worker-01", UID, 63) == "worker-01"
     assert names.truncate_name("x" * 63, UID, 63) == "x" * 63
@@ -37,7 +35,6 @@ def test_shortened_name_has_eight_digit_suffix_for_non_uuid():
     assert len(names.truncate_name("x" * 80, "zz", 63).rsplit("-", 1)[1]) == 8
 
 
-@pytest.mark.requirement("CLAIM-226")
 @given(st.text("abcdefghij-.", min_size=1, max_size=120), st.sampled_from(["startup", "shutdown-12345", "reclaim"]))
 def test_job_name_always_fits_in_label(base, suffix):
     base = "a" + base

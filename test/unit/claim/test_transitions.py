@@ -24,7 +24,6 @@ TRANSITIONS = [
 ]
 
 
-@pytest.mark.requirement("CLAIM-21", "CLAIM-78", "STATE-9", "STATE-60", "STATE-86")
 def test_exactly_the_specified_transitions_are_accepted():
     expected = {
         (source, target, reason)
@@ -39,7 +38,6 @@ def test_exactly_the_specified_transitions_are_accepted():
     assert accepted == expected
 
 
-@pytest.mark.requirement("CLAIM-78", "STATE-60")
 def test_illegal_transition_error_names_claim_phases_and_reason():
     with pytest.raises(
         IllegalTransitionError, match="worker-1 cannot move from ready to failed with reason DeadlineExceeded"

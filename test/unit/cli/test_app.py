@@ -25,7 +25,6 @@ def command_modules():
                     yield path.stem
 
 
-@pytest.mark.requirement("CHANGE-11")
 def test_every_command_module_is_registered():
     assert sorted({entry.module for entry in COMMANDS.values()}) == sorted(command_modules())
 

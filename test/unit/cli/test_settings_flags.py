@@ -30,7 +30,6 @@ def app(received):
     return application
 
 
-@pytest.mark.requirement("CLAIM-126")
 def test_every_setting_has_a_flag_even_if_the_help_omits_it(app, received):
     result = CliRunner().invoke(app, [f"{flag_name(name)}=1" for name in Settings.model_fields])
 

@@ -16,7 +16,6 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 
-pytestmark = pytest.mark.requirement("FIT-6")
 GPU = {"example.com/gpu": "1"}
 
 
@@ -83,7 +82,6 @@ def test_annotation_narrows_the_choice(key, value, expected):
     assert woken([pending(metadata={"annotations": {key: value}})], machines) == expected
 
 
-@pytest.mark.requirement("FIT-7")
 class TestPinnedPods:
     def test_pinned_pod_gets_the_last_place_and_shares_its_machine(self):
         pods = [pending("any", priority=10), pending("tied", nodeSelector={HOSTNAME: "b"})]
@@ -111,7 +109,6 @@ class TestPinnedPods:
         assert woken([pending(**spec)], machines, other_nodes=[machine("c", labels={"disk": "ssd"}).room]) == expected
 
 
-@pytest.mark.requirement("FIT-8")
 class TestMessages:
     def test_closest_machines_are_named_first_and_the_rest_is_counted(self):
         machines = [

@@ -14,7 +14,6 @@ from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.runtime.client.decoding import parse_document, to_model
 from homelab_autoscaler.slot.remembered_node import UNSEEN_DRIVER, RememberedNode
 
-pytestmark = pytest.mark.requirement("FIT-11")
 A, B = 'device.driver == "a.io"', 'device.driver == "b.io"'
 OTHER = 'device.attributes["x.io"].type == "gpu"'
 

@@ -303,14 +303,12 @@ KEPT = {
 }
 
 
-@pytest.mark.requirement("IDLE-1", "IDLE-2")
 @pytest.mark.parametrize("objects", RELEASED.values(), ids=RELEASED)
 def test_machine_is_released(objects):
     candidate = plan(*objects)["m"]
     assert candidate.is_due(NOW), candidate.condition.message
 
 
-@pytest.mark.requirement("IDLE-2", "IDLE-10")
 @pytest.mark.parametrize(("objects", "text"), KEPT.values(), ids=KEPT)
 def test_machine_is_kept(objects, text):
     candidate = plan(*objects)["m"]
@@ -318,7 +316,6 @@ def test_machine_is_kept(objects, text):
     assert text in candidate.condition.message
 
 
-@pytest.mark.requirement("IDLE-4")
 @pytest.mark.parametrize(
     ("objects", "restarts"),
     [
@@ -353,7 +350,6 @@ def test_stray_pod_is_reported_only_if_nothing_else_keeps_the_machine_on(objects
     assert (stray and stray.name) == ("lab/web" if is_stray else None)
 
 
-@pytest.mark.requirement("IDLE-19")
 @pytest.mark.parametrize(
     ("other", "stuck_pods"),
     [

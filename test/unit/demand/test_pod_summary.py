@@ -19,7 +19,6 @@ def received(spec, **metadata):
     return to_model(PodSummary, trim_pod(parse_document(PodSummary, body)))
 
 
-@pytest.mark.requirement("FIT-3")
 class TestOddPods:
     def test_huge_unused_fields_change_nothing(self):
         spec = pod_spec(nodeSelector={"disk": "ssd"})
@@ -104,7 +103,6 @@ def test_volume_restricts_the_nodes(phase, volume, may_fit, certainly_fits):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FIT-4")
 def test_summary_of_a_distinct_pod_stays_within_its_share_of_the_memory_bar():
     def running(number):
         name = f"app-{number}"

@@ -1,6 +1,5 @@
 import json
 
-import pytest
 from fit_builders import HOSTNAME, pod, pod_spec
 
 from homelab_api import names
@@ -11,7 +10,6 @@ from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
-pytestmark = pytest.mark.requirement("FIT-5")
 INSTANCE_TYPE = "node.kubernetes.io/instance-type"
 GPU = "example.com/gpu"
 TEMPLATE = {

@@ -41,7 +41,6 @@ def choose(pods, machines, nodes=(), running=(), **options):
     return choose_machines(pods, machines, {}, topology=Topology(nodes, running), **options)
 
 
-@pytest.mark.requirement("FIT-9")
 class TestWaking:
     @pytest.mark.parametrize(
         ("constraint", "nodes", "expected"),
@@ -138,7 +137,6 @@ def unplaced(nodes, pods, moved=None):
     return Destinations(staying, nodes, pods, Storage()).find_unplaced(moved or evicted, "m", evicted)
 
 
-@pytest.mark.requirement("FIT-10")
 class TestMoving:
     def test_replica_with_anti_affinity_moves_only_if_a_third_node_is_free(self):
         pods = [web(name, **anti_affinity()) for name in ("m", "a")]

@@ -104,7 +104,6 @@ def cases(violations, valid):
     return pytest.mark.parametrize(("history", "is_violation"), params)
 
 
-@pytest.mark.requirement("FAULT-137")
 @cases(
     violations={"adoption fails": shut_down(fail(press_button(HistoryBuilder()).claim("c", "pending")))},
     valid={
@@ -117,7 +116,6 @@ def test_power_off_after_failed_claim_is_detected(history, is_violation):
     assert detects(NoPowerOffForFailedClaim, history) == is_violation
 
 
-@pytest.mark.requirement("FAULT-138")
 @cases(
     violations={
         "no claim": shut_down(press_button(with_owner())),
@@ -146,7 +144,6 @@ def test_power_off_under_owner_is_detected(history, is_violation):
     assert detects(NoPowerOffUnderOwner, history) == is_violation
 
 
-@pytest.mark.requirement("FAULT-139")
 @cases(
     violations={
         "claim expires in a window": boot(shut_down(release(boot(in_window()), "Expired")), "next"),
@@ -165,7 +162,6 @@ def test_power_cycle_of_requested_machine_is_detected(history, is_violation):
     assert detects(NoPowerCycleWhileRequested, history) == is_violation
 
 
-@pytest.mark.requirement("FAULT-140")
 @cases(
     violations={
         "startup for an expired claim": startup(HistoryBuilder(), expiresAt=timestamp_after(3)),
@@ -197,7 +193,6 @@ def test_job_whose_reason_has_ended_is_detected(history, is_violation):
     assert detects(NoCommandWithoutReason, history) == is_violation
 
 
-@pytest.mark.requirement("FAULT-141")
 @cases(
     violations={
         "no eviction": shut_down(with_pod(boot(HistoryBuilder()))),
@@ -215,7 +210,6 @@ def test_pod_powered_off_without_eviction_is_detected(history, is_violation):
     assert detects(NoPodPoweredOffUnevicted, history) == is_violation
 
 
-@pytest.mark.requirement("FAULT-143")
 @cases(
     violations={
         "operator powered it on": reclaim_for_owner(release(boot(with_owner()))),
@@ -238,7 +232,6 @@ def shed(history):
     return release(ups(history, "Shedding"), "UpsShed")
 
 
-@pytest.mark.requirement("FAULT-147")
 @cases(
     violations={
         "UPS reports it": startup(ups(HistoryBuilder(), "Mains").report_battery()),
@@ -250,7 +243,6 @@ def test_startup_during_power_cut_is_detected(history, is_violation):
     assert detects(NoCommandWithoutReason, history) == is_violation
 
 
-@pytest.mark.requirement("FAULT-147")
 @cases(
     violations={
         "only on battery": release(ups(boot(HistoryBuilder()), "OnBattery"), "UpsShed"),
@@ -263,7 +255,6 @@ def test_forbidden_shedding_is_detected(history, is_violation):
     assert detects(ShedsOnlyWhatItMay, history) == is_violation
 
 
-@pytest.mark.requirement("FAULT-147")
 @cases(
     violations={
         "claim": ups(HistoryBuilder(), "Shedding").claim("c"),
@@ -282,7 +273,6 @@ def resumed(**spec):
     return ups(shed(boot(HistoryBuilder(), **spec)), "Mains")
 
 
-@pytest.mark.requirement("FAULT-148")
 @cases(
     violations={
         "lost": resumed(call="Manual"),
@@ -306,7 +296,6 @@ def run_pod(history, **metadata):
     return history.put("pod", "app", by="", spec={"nodeName": "node-m"}, **metadata)
 
 
-@pytest.mark.requirement("FAULT-149")
 @cases(
     violations={
         "released": release(run_pod(woken()), "Idle"),
@@ -327,7 +316,6 @@ def wake_for(pods, hostname=None):
     return history.claim("c", call="WakeOnDemand")
 
 
-@pytest.mark.requirement("FAULT-149")
 @cases(
     violations={"other machine": wake_for("All", "node-x"), "not pinned": wake_for("Pinned")},
     valid={"any machine": wake_for("All"), "pinned": wake_for("Pinned", "node-m")},
@@ -345,7 +333,6 @@ def wake(history, slot):
     return history.claim("next", call="Maintenance", slotRef={"name": slot})
 
 
-@pytest.mark.requirement("FAULT-150")
 @cases(
     violations={
         "two machines": wake(in_maintenance(), "x"),

@@ -596,7 +596,6 @@ def test_write_after_scenario_end_is_a_violation():
     assert history.check_with(BecomesIdle, after_end=1) == ["L1: slot m was written after everything was over"]
 
 
-@pytest.mark.requirement("FAULT-129")
 @pytest.mark.parametrize(
     "leak",
     [

@@ -39,14 +39,12 @@ def test_ids_are_valid_in_discovery_topics_and_do_not_collide():
     assert sum(map(clusters[0].describes_own_device, configs)) == len(devices)
 
 
-@pytest.mark.requirement("SEC-905")
 def test_every_control_except_keep_on_has_a_category():
     device, topics = HomeAssistantDevice(Builders.slot(), {}, dict.fromkeys(Switch, False)), Topics("a", "b", "uid")
     entities = json.loads(device_messages(topics, device, None)[topics.config(device.id)])["components"].values()
     assert [one["name"] for one in entities if "command_topic" in one and "entity_category" not in one] == ["Keep on"]
 
 
-@pytest.mark.requirement("SEC-905")
 @pytest.mark.parametrize(
     ("payloads", "rejected"),
     [
@@ -111,7 +109,6 @@ def test_reason_fits_the_limit_of_home_assistant():
     assert len(read(slot).sensors["reason"]) == 255
 
 
-@pytest.mark.requirement("SEC-903")
 @pytest.mark.parametrize(
     "flag",
     [

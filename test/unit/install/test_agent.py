@@ -56,14 +56,12 @@ def test_manager_and_agent_use_the_same_namespace():
     assert namespaces == {names.AGENT_NAMESPACE}
 
 
-@pytest.mark.requirement("RECLAIM-34")
 def test_agent_runs_on_labelled_nodes_and_tolerates_all_taints():
     pod = agent_daemon_set()["spec"]["template"]["spec"]
     assert pod["nodeSelector"] == {names.LABEL_RECLAIM_AGENT: names.RECLAIM_AGENT_ENABLED}
     assert pod["tolerations"] == [{"operator": "Exists"}]
 
 
-@pytest.mark.requirement("SEC-11")
 def test_agent_uses_host_pid_namespace_without_privileges():
     pod = agent_daemon_set()["spec"]["template"]["spec"]
     (container,) = pod["containers"]
@@ -93,7 +91,6 @@ def test_kustomize_gives_the_agent_the_operators_image():
     assert agent["images"] == manager["images"]
 
 
-@pytest.mark.requirement("SEC-11")
 def test_agent_runs_as_root_with_net_admin_on_older_kernels():
     pod = agent_daemon_set(older_kernels=True)["spec"]["template"]["spec"]
     (container,) = pod["containers"]

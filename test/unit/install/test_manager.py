@@ -82,7 +82,6 @@ def container():
     return manager
 
 
-@pytest.mark.requirement("CHANGE-14")
 def test_committed_roles_are_up_to_date():
     assert load_hack_script("generate_rbac").differing() == [], "run hack/generate_rbac.py and commit what it writes"
 
@@ -107,7 +106,6 @@ def shipped_rules():
     return [(role["metadata"]["name"], rule) for role in roles for rule in role["rules"]]
 
 
-@pytest.mark.requirement("FAULT-134")
 def test_only_wildcard_is_for_reading_schedule_providers():
     allowed = {"apiGroups": ["spotschedules.5spot.finos.org"], "resources": ["*"], "verbs": ["list", "watch"]}
     for name, rule in shipped_rules():
@@ -125,7 +123,6 @@ def test_cluster_api_component_uses_wildcards_only_for_provider_groups():
     ]
 
 
-@pytest.mark.requirement("FIELD-186")
 def test_secrets_are_never_listed_and_are_accessed_only_by_name():
     secret_rules = [rule for _, rule in shipped_rules() if "secrets" in rule["resources"]]
     assert {verb for rule in secret_rules for verb in rule["verbs"]} == {"create", "get", "patch"}
@@ -238,7 +235,6 @@ def test_object_names_in_manifests_match_defaults_in_code():
     assert defaults["webhook_configuration"] == handlers.WEBHOOK_CONFIGURATION_NAME == WEBHOOK_CONFIGURATION
 
 
-@pytest.mark.requirement("FIELD-133")
 def test_webhook_covers_only_create_and_update_of_own_crds_and_fails_open():
     configuration = find_manifest("ValidatingWebhookConfiguration", MANAGER, "webhook")
     for webhook in configuration["webhooks"]:
@@ -256,7 +252,6 @@ def test_default_install_contains_no_pool():
     assert not kinds & {"Group", "Node", "NodeClaim"}
 
 
-@pytest.mark.requirement("FAULT-125", "SEC-3")
 def test_network_policy_allows_grpc_only_from_cluster_autoscaler():
     policy = find_manifest("NetworkPolicy", MANAGER, "network-policy")["spec"]
     selector = deployment()["spec"]["selector"]["matchLabels"]
@@ -281,7 +276,6 @@ def test_every_user_role_can_read_every_crd(role):
     assert readable == CRD_RESOURCES
 
 
-@pytest.mark.requirement("FAULT-128")
 def test_only_manager_and_admin_can_write_slots_schedules_and_status():
     write_verbs = {"create", "update", "patch", "delete"}
     slots = {"nodes", "nodes/status", "nodeclaims/status", "groups/status", "nodereclaims/status"}

@@ -24,7 +24,6 @@ def notes_text(result):
     return "\n".join(result.notes)
 
 
-@pytest.mark.requirement("CLAIM-229")
 @pytest.mark.parametrize("value", ["on", True, "true"])
 def test_power_state_on_is_dropped_with_hint_to_create_claim(value):
     result = migrate_object(old_node(powerState=value))

@@ -5,7 +5,6 @@ import yaml
 from installed.cluster import ROOT
 
 
-@pytest.mark.requirement("FIELD-8")
 @pytest.mark.parametrize("file", ["manager/deployment", "agent/daemon_set", "components/cluster-autoscaler/deployment"])
 def test_pod_memory_limit_equals_request_and_cpu_has_no_limit(file):
     *_, workload = yaml.safe_load_all((ROOT / f"config/{file}.yaml").read_text())

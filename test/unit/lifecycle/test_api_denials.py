@@ -32,7 +32,6 @@ def denied_requests(denials):
     return [entry.request for entry in denials.visible_denials(SLOT_KEY)]
 
 
-@pytest.mark.requirement("FIELD-170")
 def test_accepted_request_does_not_clear_denial_of_similar_request():
     _, denials = make_tracker()
     with denials.tracking(SLOT_KEY, "slot"):
@@ -80,7 +79,6 @@ def test_denied_node_patch_does_not_pause_jobs():
     assert denials.jobs_blocked_until(SLOT_KEY, clock.now()) is None
 
 
-@pytest.mark.requirement("FIELD-140")
 def test_overdue_retry_of_other_controller_causes_no_busy_loop():
     clock, denials = make_tracker()
     with denials.tracking(SLOT_KEY, "operation"):
@@ -93,7 +91,6 @@ def test_overdue_retry_of_other_controller_causes_no_busy_loop():
         assert denials.next_retry_at(SLOT_KEY) == clock.now() + timedelta(seconds=300)
 
 
-@pytest.mark.requirement("FIELD-164")
 def test_denial_that_is_never_retried_is_expired_by_other_controllers():
     clock, denials = make_tracker()
     with denials.tracking(SLOT_KEY, "operation"):

@@ -83,7 +83,6 @@ ALLOWED_REQUESTS = {
 }
 
 
-@pytest.mark.requirement("FREEZE-13")
 @pytest.mark.parametrize("send", BLOCKED_REQUESTS.values(), ids=BLOCKED_REQUESTS)
 def test_request_that_affects_machine_is_not_sent(client, transport, send):
     with pytest.raises(ForbiddenError, match="in dry-run mode"):

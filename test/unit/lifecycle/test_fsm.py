@@ -55,7 +55,6 @@ def test_initial_state_is_derived_from_snapshot(state):
     assert fsm_in(state).state is phase.state(SNAPSHOTS[state].decision_input()) is state
 
 
-@pytest.mark.requirement("CLAIM-73", "STATE-52")
 def test_transitions_match_specification():
     edges = {
         (event, MachineState[row.source], MachineState[row.dest])
@@ -65,7 +64,6 @@ def test_transitions_match_specification():
     assert edges == {(event, source, dest) for (event, source), dest in SPECIFIED.items()}
 
 
-@pytest.mark.requirement("CLAIM-74", "STATE-53")
 @pytest.mark.parametrize(("event", "source"), list(itertools.product(EVENTS, SNAPSHOTS)))
 def test_event_follows_its_transition_or_raises_without_side_effects(event, source, use_callback):
     calls = []
@@ -82,7 +80,6 @@ def test_event_follows_its_transition_or_raises_without_side_effects(event, sour
         assert calls == []
 
 
-@pytest.mark.requirement("CLAIM-75", "STATE-54")
 @pytest.mark.parametrize(("event", "source"), SPECIFIED)
 def test_callback_that_raises_aborts_transition(event, source, use_callback):
     def requeue(_ctx):
@@ -104,7 +101,6 @@ def test_failed_condition_keeps_state_and_runs_no_callback(use_callback):
     assert calls == []
 
 
-@pytest.mark.requirement("CLAIM-75", "CLAIM-76", "STATE-54")
 def test_state_changes_only_after_callbacks_have_run(use_callback):
     machine = fsm_in("shutdown")
     states_in_callback = []
@@ -114,7 +110,6 @@ def test_state_changes_only_after_callbacks_have_run(use_callback):
     assert machine.state == "startingup"
 
 
-@pytest.mark.requirement("CLAIM-76", "STATE-52")
 def test_there_are_no_automatic_transitions_or_state_callbacks():
     assert set(fsm.MACHINE.events) == set(EVENTS)
     assert [state.name for state in fsm.MACHINE.states.values() if state.on_enter or state.on_exit] == []

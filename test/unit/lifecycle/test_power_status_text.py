@@ -93,7 +93,6 @@ def test_shutdown_before_last_startup_does_not_prove_power_off(make, powered_on_
     assert wording.power_from_snapshot(found) is power
 
 
-@pytest.mark.requirement("FIELD-52")
 @pytest.mark.parametrize("ready", ["True", "False"])
 @pytest.mark.parametrize("claim", [None, "booting", "ready", "failed"])
 @pytest.mark.parametrize("heartbeat", [Heartbeat.UNKNOWN, Heartbeat.ALIVE, Heartbeat.NOT_FOUND])

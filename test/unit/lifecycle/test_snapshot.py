@@ -55,7 +55,6 @@ def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
     assert rejection_reason(snapshot, Operation.START_NODE, "uid-worker-01-7f4b9c00", job) == ""
 
 
-@pytest.mark.requirement("CLAIM-143")
 @pytest.mark.parametrize(
     ("build_snapshot", "message"),
     [
@@ -82,12 +81,10 @@ def test_uncached_check_rejects_startup_that_is_no_longer_needed(make, build_sna
     assert message in rejection_reason(build_snapshot(make, claim, job), Operation.START_NODE, claim.uid, job)
 
 
-@pytest.mark.requirement("CLAIM-143")
 def test_uncached_check_rejects_startup_of_deleted_slot():
     assert check_guards(None, Operation.START_NODE, None).message == "the slot was deleted"
 
 
-@pytest.mark.requirement("CLAIM-146", "STATE-34")
 def test_uncached_check_rejects_second_power_on_for_same_claim(make):
     job = make.job("startup", suspended=True)
     claim = make.claim(phase="booting", committed=True, powerRequestedAt=make.at(-30).isoformat())
@@ -101,7 +98,6 @@ def test_uncached_check_rejects_shutdown_when_claim_is_pending(make):
     assert rejection_reason(snapshot, Operation.SHUTDOWN_NODE, "", job)
 
 
-@pytest.mark.requirement("CLAIM-147")
 def test_uncached_check_rejects_automatic_shutdown_in_return_grace_period(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.at(600).isoformat()}})
@@ -126,7 +122,6 @@ def test_invalid_return_annotation_gives_no_grace_period(make, text):
     assert make.snapshot(node=make.node(), slot=slot).return_grace_until is None
 
 
-@pytest.mark.requirement("CLAIM-56")
 def test_shutdown_is_repeated_only_after_two_minute_wait(make):
     claim = make.claim(phase="ready", committed=True, deleting=True)
     jobs = [make.job("shutdown", "Complete", ended=0)]
@@ -156,7 +151,6 @@ def test_new_claim_starts_powered_off_machine_without_waiting(make):
     )
 
 
-@pytest.mark.requirement("CLAIM-57")
 def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
     claim = make.claim(phase="booting", committed=True, deleting=True)
     snapshot = make.snapshot(claim, heartbeat=Heartbeat.NOT_FOUND)
@@ -165,14 +159,12 @@ def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
     assert not can_finalize_claim(snapshot.decision_input())
 
 
-@pytest.mark.requirement("CLAIM-181")
 def test_machine_without_node_is_confirmed_off_after_shutdown_job(make):
     claim = make.claim(phase="booting", committed=True, deleting=True)
     snapshot = make.snapshot(claim, jobs=[make.job("shutdown", "Complete")], heartbeat=Heartbeat.NOT_FOUND)
     assert can_finalize_claim(snapshot.decision_input())
 
 
-@pytest.mark.requirement("CLAIM-181", "FIELD-104")
 def test_deleted_node_object_does_not_prove_power_off(make):
     claim = make.claim(phase="ready", committed=True, deleting=True)
     snapshot = make.snapshot(claim, heartbeat=Heartbeat.NOT_FOUND)
@@ -180,7 +172,6 @@ def test_deleted_node_object_does_not_prove_power_off(make):
     assert not can_finalize_claim(snapshot.decision_input())
 
 
-@pytest.mark.requirement("CLAIM-179", "STATE-65")
 def test_power_off_is_confirmed_only_after_heartbeat_stops(make):
     claim = make.claim(phase="ready", committed=True, deleting=True)
     jobs = [make.job("shutdown", "Complete")]
@@ -195,14 +186,12 @@ def test_power_off_is_confirmed_only_after_heartbeat_stops(make):
     )
 
 
-@pytest.mark.requirement("CLAIM-27", "STATE-146")
 def test_two_active_claims_trigger_no_operation_and_no_monitor(make):
     snapshot = make.snapshot(make.claim(phase="booting"), make.claim("newer", created=0), node=make.node())
     assert next_event(snapshot.decision_input()) is None
     assert not needs_monitor(snapshot)
 
 
-@pytest.mark.requirement("CLAIM-39")
 def test_reclaimed_slot_triggers_no_operation(make):
     for claim in (make.claim(phase="pending"), make.claim(phase="ready", deleting=True, committed=True)):
         snapshot = make.snapshot(claim, node=make.node(), reclaim=make.reclaim())
@@ -211,7 +200,6 @@ def test_reclaimed_slot_triggers_no_operation(make):
         assert not needs_monitor(snapshot)
 
 
-@pytest.mark.requirement("CLAIM-216")
 def test_committed_claim_keeps_node_name_after_slot_changes(make):
     claim = make.claim(phase="ready", committed=True, nodeName="node-old")
     assert make.snapshot(claim).node_name == "node-old"

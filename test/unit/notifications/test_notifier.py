@@ -114,7 +114,6 @@ def test_burst_sends_ten_notifications_then_summary(receiver):
     assert sender.clock.slept == (60,)
 
 
-@pytest.mark.requirement("SEC-9")
 @pytest.mark.parametrize(
     ("answers", "pauses", "delivered"),
     [
@@ -148,7 +147,6 @@ def test_changed_url_file_takes_effect_immediately(receiver, tmp_path):
     assert receiver.next().path == "/s3cret-topic?new"
 
 
-@pytest.mark.requirement("SEC-9")
 @pytest.mark.parametrize("url", ["s3cret", "file:///s3cret", "http://h:s3cret/", "http://[s3cret", "http://h/s3cret x"])
 def test_invalid_url_is_rejected_without_being_echoed(url):
     with pytest.raises(DeliveryError, match="Use the form https://HOST/PATH") as raised:
@@ -156,7 +154,6 @@ def test_invalid_url_is_rejected_without_being_echoed(url):
     assert "s3cret" not in str(raised.value)
 
 
-@pytest.mark.requirement("SEC-9")
 def test_https_receiver_gets_nothing_until_its_certificate_is_trusted(tmp_path, monkeypatch):
     now, lifetime = datetime.now(UTC), timedelta(days=1)
     ca = create_ca("test", now, lifetime)

@@ -61,21 +61,6 @@ SPECIFIED = [
 ]
 
 
-@pytest.mark.requirement(
-    "CLAIM-40",
-    "CLAIM-41",
-    "CLAIM-42",
-    "CLAIM-43",
-    "CLAIM-45",
-    "CLAIM-46",
-    "CLAIM-47",
-    "CLAIM-48",
-    "CLAIM-49",
-    "CLAIM-50",
-    "CLAIM-51",
-    "CLAIM-52",
-    "STATE-29",
-)
 @pytest.mark.parametrize(("number", "claim", "power", "usable", "phase", "machine_state", "operation"), SPECIFIED)
 def test_each_rule_matches_specification(number, claim, power, usable, phase, machine_state, operation):
     inputs = Input(claim=claim, power=power, usable=usable)
@@ -85,7 +70,6 @@ def test_each_rule_matches_specification(number, claim, power, usable, phase, ma
     assert next_event(inputs) is operation
 
 
-@pytest.mark.requirement("CLAIM-39", "STATE-4")
 @pytest.mark.parametrize("claim", [None, PENDING, BOOTING, READY, *DELETING, *ENDED])
 @pytest.mark.parametrize(("power", "machine_state"), [(ON, MachineState.READY), (OFF, MachineState.SHUTDOWN)])
 def test_reclaimed_machine_gets_no_operation_regardless_of_claim(claim, power, machine_state):
@@ -98,7 +82,6 @@ def test_reclaimed_machine_gets_no_operation_regardless_of_claim(claim, power, m
     assert next_event(inputs) is None
 
 
-@pytest.mark.requirement("CLAIM-56", "STATE-58")
 @pytest.mark.parametrize("claim", [None, *DELETING, *ENDED])
 def test_shutdown_in_progress_is_not_triggered_again(claim):
     inputs = Input(claim=claim, power=ON, shutdown_in_flight=True)
@@ -118,7 +101,6 @@ def test_startup_waits_for_running_shutdown_job():
     assert next_event(Input(claim=PENDING, power=OFF)) is START
 
 
-@pytest.mark.requirement("CLAIM-57", "STATE-42")
 @pytest.mark.parametrize("claim", [*DELETING, *ENDED])
 def test_pending_shutdown_makes_off_machine_count_as_on(claim):
     inputs = Input(claim=claim, power=OFF, shutdown_pending=True)
@@ -138,7 +120,6 @@ def test_pending_shutdown_on_slot_counts_without_claim():
     assert next_event(inputs) is STOP
 
 
-@pytest.mark.requirement("CLAIM-60")
 @pytest.mark.parametrize("claim", [None, *DELETING, *ENDED])
 def test_kubelet_heartbeat_makes_off_machine_count_as_on(claim):
     inputs = Input(claim=claim, power=OFF, not_ready_but_alive=True)
@@ -154,7 +135,6 @@ def test_pending_shutdown_and_heartbeat_do_not_change_rule_of_active_claim(claim
     assert matching_rule(needs_shutdown) is matching_rule(plain)
 
 
-@pytest.mark.requirement("CLAIM-179", "STATE-41")
 @pytest.mark.parametrize("claim", [*DELETING, *ENDED])
 def test_claim_is_released_only_when_power_off_is_confirmed(claim):
     assert not can_finalize_claim(Input(claim=claim, power=OFF))
@@ -185,19 +165,16 @@ STATES_BY_PHASE = {
 }
 
 
-@pytest.mark.requirement("CLAIM-53", "STATE-29")
 def test_every_input_matches_exactly_one_rule():
     for inputs in EVERY_INPUT:
         assert [entry.number for entry in RULES if entry.matches(inputs)] == [matching_rule(inputs).number]
 
 
-@pytest.mark.requirement("CLAIM-54", "STATE-43")
 def test_state_is_always_consistent_with_phase():
     for inputs in EVERY_INPUT:
         assert state(inputs) in STATES_BY_PHASE[derive(inputs)]
 
 
-@pytest.mark.requirement("CLAIM-54", "STATE-43")
 def test_operation_is_always_valid_in_current_state():
     for inputs in EVERY_INPUT:
         needed = {None: set(MachineState), START: {MachineState.SHUTDOWN}, STOP: {MachineState.READY}}
@@ -214,14 +191,12 @@ def test_unrecorded_operation_keeps_state_transitional_and_blocks_next_operation
         assert derive(inputs) is derive(Input(claim=claim, power=power))
 
 
-@pytest.mark.requirement("STATE-4")
 def test_reclaimed_machine_never_gets_power_operation():
     for inputs in EVERY_INPUT:
         if inputs.reclaimed:
             assert next_event(inputs) is None
 
 
-@pytest.mark.requirement("CLAIM-1", "STATE-1")
 def test_startup_requires_pending_claim_and_powered_off_machine():
     for inputs in EVERY_INPUT:
         if next_event(inputs) is START:
@@ -231,7 +206,6 @@ def test_startup_requires_pending_claim_and_powered_off_machine():
             assert inputs.power is OFF
 
 
-@pytest.mark.requirement("CLAIM-2", "STATE-1")
 def test_claimed_machine_is_never_shut_down():
     for inputs in EVERY_INPUT:
         if next_event(inputs) is STOP:
@@ -239,14 +213,12 @@ def test_claimed_machine_is_never_shut_down():
             assert inputs.power is ON or inputs.shutdown_pending or inputs.not_ready_but_alive
 
 
-@pytest.mark.requirement("CLAIM-27", "CLAIM-62", "STATE-159")
 def test_no_operation_starts_during_another_or_with_conflicting_claims():
     for inputs in EVERY_INPUT:
         if inputs.shutdown_in_flight or inputs.has_duplicate_claims or inputs.other_job_unfinished:
             assert next_event(inputs) is None
 
 
-@pytest.mark.requirement("CLAIM-3", "STATE-2")
 def test_unclaimed_machine_that_may_be_on_is_shut_down_unless_blocked():
     for inputs in EVERY_INPUT:
         unblocked = not (
@@ -258,7 +230,6 @@ def test_unclaimed_machine_that_may_be_on_is_shut_down_unless_blocked():
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-3")
 def test_claim_name_and_uid_do_not_affect_decision():
     for inputs in EVERY_INPUT:
         if inputs.claim:

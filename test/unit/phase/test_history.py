@@ -54,7 +54,6 @@ def test_phase_change_is_recorded_with_previous_phase():
     }
 
 
-@pytest.mark.requirement("CLAIM-190")
 def test_unchanged_phase_writes_nothing():
     status = record_phases(SlotStatus(), SlotPhase.OFF, SlotPhase.PENDING, claim=CLAIM)
     assert record_phase(status, SlotPhase.PENDING, NOON + timedelta(hours=1), CLAIM, "", SETTINGS) == {}
@@ -70,7 +69,6 @@ def test_status_shows_active_claim_and_clears_ended_claim():
     assert fields["recentTransitions"][-1]["claim"] == CLAIM.name
 
 
-@pytest.mark.requirement("STATE-21")
 @pytest.mark.parametrize(
     ("before", "boots"),
     [
@@ -109,7 +107,6 @@ def test_activation_list_keeps_newest_entries_and_sets_daily_count():
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("STATE-18", "STATE-20")
 def test_history_keeps_at_most_512_boots_and_32_transitions():
     boots = [NOON + timedelta(minutes=2 * number) for number in range(530)]
     status = SlotStatus(
@@ -126,14 +123,12 @@ def test_history_keeps_at_most_512_boots_and_32_transitions():
     assert expire_history(status, day_after, SETTINGS)["activationsLast24H"] == 511
 
 
-@pytest.mark.requirement("STATE-19")
 def test_transitions_keep_write_order_when_clock_steps_back():
     status = record_phases(SlotStatus(), SlotPhase.OFF, at=NOON)
     status = record_phases(status, SlotPhase.PENDING, at=NOON - timedelta(minutes=5))
     assert [entry.to for entry in status.recent_transitions] == [SlotPhase.OFF, SlotPhase.PENDING]
 
 
-@pytest.mark.requirement("STATE-18")
 def test_expired_entries_are_dropped_and_total_is_kept():
     status = record_phases(SlotStatus(), SlotPhase.OFF, SlotPhase.BOOTING, SlotPhase.READY)
     day = timedelta(seconds=SETTINGS.history_window)
@@ -168,7 +163,6 @@ steps = st.lists(st.tuples(st.sampled_from(SlotPhase), st.integers(-600, 40_000)
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("STATE-20")
 @given(steps)
 def test_bounds_and_counts_hold_after_any_series_of_writes(series):
     status, at, boots = SlotStatus(), NOON, 0

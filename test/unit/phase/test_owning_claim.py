@@ -36,7 +36,6 @@ def claim(uid, phase="pending", *, age=0, deleting=False, committed=False):
     )
 
 
-@pytest.mark.requirement("CLAIM-25", "STATE-145")
 @pytest.mark.parametrize(
     ("claims", "owner"),
     [
@@ -97,7 +96,6 @@ some_claims = st.lists(
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-25")
 @given(some_claims, st.randoms())
 def test_owning_claim_does_not_depend_on_list_order(claims, random):
     shuffled = random.sample(claims, len(claims))

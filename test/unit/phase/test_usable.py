@@ -29,7 +29,6 @@ def node(ready="True", *, taints=(), cordoned=False, cordoned_by_operator=False,
     )
 
 
-@pytest.mark.requirement("CLAIM-66")
 @pytest.mark.parametrize(
     ("core_node", "expected"),
     [
@@ -45,13 +44,11 @@ def test_machine_is_on_only_if_node_is_ready(core_node, expected):
     assert observed_power(core_node) is expected
 
 
-@pytest.mark.requirement("STATE-50")
 def test_ready_node_without_taints_or_cordon_is_usable():
     assert unusable_reason(node(), [CILIUM]) is None
     assert is_usable(node(), [CILIUM])
 
 
-@pytest.mark.requirement("CLAIM-18", "STATE-50")
 @pytest.mark.parametrize(
     ("core_node", "message"),
     [
@@ -77,7 +74,6 @@ def test_unusable_node_message_gives_cause(core_node, message):
     assert not is_usable(core_node, [CILIUM])
 
 
-@pytest.mark.requirement("STATE-47")
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute", "PreferNoSchedule"])
 @pytest.mark.parametrize(
     "key",
@@ -100,14 +96,12 @@ def test_pressure_taints_do_not_make_node_unusable(taint_name):
     assert is_usable(node(taints=[{"key": f"node.kubernetes.io/{taint_name}", "effect": "NoSchedule"}]), [CILIUM])
 
 
-@pytest.mark.requirement("STATE-50")
 def test_only_readiness_taints_of_pool_count():
     other = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
     assert is_usable(node(taints=[other, {"key": "gpu", "effect": "NoSchedule"}]), [CILIUM])
     assert is_usable(node(taints=[CILIUM.to_json()]), [])
 
 
-@pytest.mark.requirement("CLAIM-67")
 def test_gate_ignores_own_cordon_but_not_foreign_cordon():
     assert unusable_reason(node(cordoned=True, cordoned_by_operator=True), [], ignore_own_cordon=True) is None
     assert "a user or another controller" in unusable_reason(node(cordoned=True), [], ignore_own_cordon=True)

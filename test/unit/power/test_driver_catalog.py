@@ -14,8 +14,6 @@ from homelab_autoscaler.power.driver import Driver
 from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.request import DriverStep
 
-pytestmark = pytest.mark.requirement("CHANGE-15")
-
 
 def test_every_driver_module_is_in_the_catalog():
     modules = {module.name for module in pkgutil.iter_modules(drivers.__path__)}

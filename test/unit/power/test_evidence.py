@@ -217,7 +217,6 @@ def test_startup_clears_the_record_of_a_meter_that_misses_a_running_machine():
     assert "already on" in message
 
 
-@pytest.mark.requirement("OWNER-17")
 @pytest.mark.parametrize("relay_on", [True, False])
 def test_startup_for_a_machine_with_an_owner_only_turns_the_relay_on(relay_on):
     world = World(OFF, Meter(), relay_on=relay_on)

@@ -16,8 +16,6 @@ from hypothesis import strategies as st
 from homelab_autoscaler.power.redaction import MAX_QUOTE_LENGTH, REDACTED, WITHHELD, Redactor
 from homelab_autoscaler.power.replies import decode_body, explanations
 
-pytestmark = pytest.mark.requirement("SEC-701")
-
 
 def redactor(**secrets):
     result = Redactor()

@@ -34,7 +34,6 @@ def test_reply_shows_its_structure_and_the_values_that_explain_a_power_state():
     assert rendered(reply) == expected
 
 
-@pytest.mark.requirement("SEC-710")
 @pytest.mark.parametrize(
     "field",
     ["pass", "Password1", "wifi_sta", "psk", "key", "apiKey", "access_token", "Set-Cookie", "pin", "SSId", "latitude"],
@@ -43,7 +42,6 @@ def test_nothing_below_a_field_that_names_a_secret_is_shown(field):
     assert rendered({field: {"state": "sunshine", "number": 4711}}) == f"{{{field}: [redacted]}}"
 
 
-@pytest.mark.requirement("SEC-710")
 @pytest.mark.parametrize(
     "reply",
     [
@@ -68,7 +66,6 @@ def test_secret_in_another_field_is_not_shown(reply):
     assert not [part for part in ("sunshine", "4711", "cal", "vin") if part in rendered(reply)]
 
 
-@pytest.mark.requirement("SEC-710")
 def test_settings_are_shown_without_a_password_that_the_user_wrote_into_them():
     settings = {
         "broker": "mqtt://me:sunshine@nas:1883",
@@ -108,7 +105,6 @@ def test_large_reply_loses_its_deepest_levels_first():
     assert text.endswith('Actions: {Reset: {AllowableValues: ["On"]}}, PowerState: "Off"}')
 
 
-@pytest.mark.requirement("SEC-702")
 @pytest.mark.timeout(30)
 def test_huge_values_are_shortened():
     reply = {"target": f"http://{'@' * 200_000}\n"} | {f"message{number}": "word " * 60 for number in range(120)}

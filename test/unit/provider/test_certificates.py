@@ -56,7 +56,6 @@ def test_second_load_makes_no_writes(source, store):
     assert store.writes == writes
 
 
-@pytest.mark.requirement("SEC-4")
 def test_server_certificate_is_renewed_after_two_thirds_of_its_lifetime(source, store, clock):
     first = source.load()
     clock.step(SERVER_LIFETIME.total_seconds() * 0.6)
@@ -76,7 +75,6 @@ def test_additional_host_causes_a_new_server_certificate(source, store, clock):
     assert other.load().server != first.server
 
 
-@pytest.mark.requirement("OPS-4")
 def test_deleting_the_ca_secret_replaces_all_certificates(source, store):
     first = source.load()
     store.erase(secret(store, "ca"))
@@ -128,7 +126,6 @@ def test_ca_with_a_mismatched_key_is_reported(source, store, clock):
         source.load()
 
 
-@pytest.mark.requirement("OPS-4")
 def test_expired_ca_is_reported_with_a_fix(source, clock):
     source.load()
     clock.step(timedelta(days=3651).total_seconds())
@@ -170,7 +167,6 @@ def test_secret_entry_with_invalid_base64_is_named_in_the_error():
         broken.decode_entry("tls.crt")
 
 
-@pytest.mark.requirement("OPS-4")
 def test_two_years_of_downtime_renew_only_the_server_certificate(source, store, clock):
     first, client = source.load(), secret(store, "client").data
     clock.step(timedelta(days=730).total_seconds())
@@ -179,7 +175,6 @@ def test_two_years_of_downtime_renew_only_the_server_certificate(source, store, 
     assert (second.client_ca, secret(store, "client").data) == (first.client_ca, client)
 
 
-@pytest.mark.requirement("OPS-4")
 def test_not_yet_valid_certificate_is_replaced_unless_the_ca_is_not_yet_valid(source, clock):
     source.load()
     clock.step(timedelta(days=300).total_seconds())

@@ -31,7 +31,6 @@ def test_non_negative_delta_is_rejected(env, delta):
     assert decrease_error(env, delta).code is ErrorCode.INVALID_ARGUMENT
 
 
-@pytest.mark.requirement("CLAIM-202", "STATE-69")
 def test_newest_pending_claim_is_cancelled_first(env):
     populate(env, "pending", "pending", "booting")
     env.scaler.decrease("lab", -1)
@@ -39,7 +38,6 @@ def test_newest_pending_claim_is_cancelled_first(env):
     assert env.target() == 2
 
 
-@pytest.mark.requirement("CLAIM-202", "STATE-69")
 def test_booting_claim_without_a_node_is_cancelled_after_pending_claims(env):
     populate(env, "ready", "pending", "booting")
     env.scaler.decrease("lab", -2)
@@ -49,7 +47,6 @@ def test_booting_claim_without_a_node_is_cancelled_after_pending_claims(env):
     assert cancelled.metadata.annotations[names.ANNOTATION_END_REASON] == "CancelledByDecreaseTargetSize"
 
 
-@pytest.mark.requirement("FAULT-88")
 def test_full_delta_of_a_timed_out_scale_up_cancels_only_unregistered_claims(env):
     # Three machines were requested and two are up. Cluster Autoscaler 1.36 and later sends -3.
     populate(env, "ready", "ready", "booting")
@@ -58,7 +55,6 @@ def test_full_delta_of_a_timed_out_scale_up_cancels_only_unregistered_claims(env
     assert env.target() == 2
 
 
-@pytest.mark.requirement("CLAIM-202")
 def test_call_is_rejected_when_no_claim_can_be_cancelled(env):
     populate(env, "ready", "ready")
     error = decrease_error(env, -1)
@@ -67,7 +63,6 @@ def test_call_is_rejected_when_no_claim_can_be_cancelled(env):
     assert env.target() == 2
 
 
-@pytest.mark.requirement("CLAIM-202", "STATE-69", "FAULT-88")
 def test_booting_claim_with_a_registered_node_is_kept(env):
     populate(env, "booting")
     env.node("lab-0", ready="False", created=env.later(60))
@@ -75,7 +70,6 @@ def test_booting_claim_with_a_registered_node_is_kept(env):
     assert env.target() == 1
 
 
-@pytest.mark.requirement("CLAIM-202")
 def test_claim_is_kept_when_its_node_registers_before_the_watch_event(env):
     populate(env, "booting")
     env.watch_paused = True
@@ -97,7 +91,6 @@ def test_pending_claim_of_a_running_machine_is_kept(env):
     assert decrease_error(env, -1).code is ErrorCode.FAILED_PRECONDITION
 
 
-@pytest.mark.requirement("FAULT-88")
 def test_pending_claim_that_starts_booting_concurrently_is_still_cancelled(env):
     claims = populate(env, "pending")
     boot = {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": "booting"}}

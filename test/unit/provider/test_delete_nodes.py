@@ -33,7 +33,6 @@ def node_of(claim):
     return NodeRef(claim.slot_name, claim_provider_id(claim))
 
 
-@pytest.mark.requirement("CLAIM-200", "STATE-70")
 def test_claim_is_deleted_with_a_reason_and_the_target_decreases(env, three_ready):
     env.scaler.delete("lab", [node_of(three_ready[1])])
     deleting = env.claims()["lab-1"]
@@ -50,7 +49,6 @@ def test_target_decreases_before_the_watch_event_arrives(env, three_ready):
     assert env.target() == 2
 
 
-@pytest.mark.requirement("CLAIM-192")
 def test_deleting_claim_stays_listed_as_deleting(env, three_ready):
     env.scaler.delete("lab", [node_of(three_ready[0])])
     assert {i.slot.name: i.state.name for i in env.instances().values()} == {
@@ -60,7 +58,6 @@ def test_deleting_claim_stays_listed_as_deleting(env, three_ready):
     }
 
 
-@pytest.mark.requirement("CLAIM-200", "FAULT-86")
 def test_repeated_call_succeeds_and_decreases_the_target_once(env, three_ready):
     for _ in range(3):
         env.scaler.delete("lab", [node_of(three_ready[0])])
@@ -96,7 +93,6 @@ def test_concurrent_calls_each_delete_their_own_node(env, three_ready):
     assert all(claim.deleting for claim in env.store.all(NodeClaim))
 
 
-@pytest.mark.requirement("CLAIM-200", "FAULT-87")
 def test_node_of_another_group_rejects_the_whole_call(env, three_ready):
     env.group("other")
     foreign = env.slot("elsewhere", "other")
@@ -108,7 +104,6 @@ def test_node_of_another_group_rejects_the_whole_call(env, three_ready):
     assert env.target() == 3
 
 
-@pytest.mark.requirement("FAULT-87")
 def test_unknown_node_rejects_the_whole_call(env, three_ready):
     error = delete_error(env, [node_of(three_ready[0]), NodeRef("laptop", "k3s://laptop")])
     assert error.code is ErrorCode.NOT_FOUND
@@ -174,7 +169,6 @@ def test_node_name_in_the_claim_takes_precedence_over_the_slot_spec(env):
     assert env.target() == 0
 
 
-@pytest.mark.requirement("CLAIM-193")
 def test_failed_boot_is_acknowledged_and_no_longer_listed(env):
     env.group()
     (slot,) = env.slots(1)
@@ -228,14 +222,12 @@ def test_late_delete_of_a_previously_listed_id_succeeds(env):
     assert env.target() == 1
 
 
-@pytest.mark.requirement("CLAIM-201")
 def test_claim_of_a_reclaimed_machine_is_not_deleted(env, three_ready):
     env.reclaim(env.store.all(Node)[0])
     env.scaler.delete("lab", [node_of(three_ready[0])])
     assert not env.claims()["lab-0"].deleting
 
 
-@pytest.mark.requirement("CLAIM-201")
 @pytest.mark.parametrize("ended", [None, "failed", "completed"])
 def test_machine_without_an_active_claim_succeeds_without_writes(env, ended):
     env.group()
@@ -381,7 +373,6 @@ def test_unregistered_machine_is_released_despite_a_node_from_an_earlier_boot(en
     assert env.target() == 0
 
 
-@pytest.mark.requirement("SEC-412")
 def test_node_that_poses_as_another_machines_instance_releases_only_its_own_claim(env, three_ready):
     attacker, victim = three_ready[:2]
     annotations = {names.ANNOTATION_FAKE_NODE_REASON: "unregistered"}

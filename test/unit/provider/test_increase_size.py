@@ -25,7 +25,6 @@ def increase_error(env, delta, group="lab"):
     return caught.value
 
 
-@pytest.mark.requirement("CLAIM-198")
 def test_claims_are_created_before_the_call_returns(env):
     env.group()
     env.slots(3)
@@ -45,7 +44,6 @@ def test_target_includes_new_claims_before_the_watch_event_arrives(env):
     assert env.target() == 2
 
 
-@pytest.mark.requirement("CLAIM-112")
 def test_claim_records_call_group_and_default_provision_time(env, clock):
     env.group()
     env.slots(1)
@@ -55,7 +53,6 @@ def test_claim_records_call_group_and_default_provision_time(env, clock):
     assert claim.spec.deadline_at == clock.now() + timedelta(minutes=15)
 
 
-@pytest.mark.requirement("CLAIM-112")
 def test_group_provision_time_overrides_the_default(env, clock):
     env.group(maxNodeProvisionTime="30m")
     env.slots(1)
@@ -63,7 +60,6 @@ def test_group_provision_time_overrides_the_default(env, clock):
     assert claim.spec.deadline_at == clock.now() + timedelta(minutes=30)
 
 
-@pytest.mark.requirement("FAULT-89")
 @pytest.mark.parametrize("delta", [0, -1])
 def test_non_positive_delta_is_rejected(env, delta):
     env.group()
@@ -78,7 +74,6 @@ def test_unknown_group_is_named_in_the_error(env):
     assert '"nowhere"' in error.message
 
 
-@pytest.mark.requirement("CLAIM-196", "FAULT-89")
 def test_too_few_free_slots_rejects_the_call_with_a_reason_per_slot(env):
     env.group()
     paused, _ = env.slot("a", paused=True), env.slot("b")
@@ -89,7 +84,6 @@ def test_too_few_free_slots_rejects_the_call_with_a_reason_per_slot(env):
     assert env.requested_slots() == []
 
 
-@pytest.mark.requirement("FAULT-89")
 def test_max_size_is_never_exceeded(env):
     env.group(maxSize=2)
     env.slots(4)
@@ -107,7 +101,6 @@ def test_deleting_group_does_not_grow(env):
     assert "being deleted" in increase_error(env, 1).message
 
 
-@pytest.mark.requirement("CLAIM-197")
 def test_slots_are_claimed_cheapest_first_then_least_recently_used(env):
     env.group()
     used = {"lastClaim": {"name": "x", "uid": "x", "phase": "completed", "finishedAt": "2026-03-04T11:00:00Z"}}
@@ -121,7 +114,6 @@ def test_slots_are_claimed_cheapest_first_then_least_recently_used(env):
     assert order == ["c-fresh", "b-used-earlier", "a-used", "expensive"]
 
 
-@pytest.mark.requirement("CLAIM-197")
 @pytest.mark.parametrize(("age", "first", "max_size"), [(0, "other", 1), (300, "other", 2), (1800, "cheap", 2)])
 def test_slot_is_avoided_for_a_while_after_a_failed_boot(env, clock, age, first, max_size):
     env.group()
@@ -189,7 +181,6 @@ def make_device_taken(env, slot):
     )
 
 
-@pytest.mark.requirement("CLAIM-196")
 @pytest.mark.parametrize(
     ("occupy", "message"),
     [
@@ -226,7 +217,6 @@ def test_slot_with_a_retained_node_is_free_once_heartbeats_stop(env):
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == [slot.name]
 
 
-@pytest.mark.requirement("CLAIM-134")
 def test_slot_without_attempts_left_is_free_again_after_the_cooldown(env, clock, settings):
     env.group()
     (slot,) = env.slots(1)
@@ -246,7 +236,6 @@ def test_slot_is_free_after_its_pending_shutdown_job_succeeds(env):
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == [slot.name]
 
 
-@pytest.mark.requirement("CLAIM-198")
 def test_stale_watch_does_not_cause_a_second_claim_for_a_slot(env):
     env.group()
     (slot, _other) = env.slots(2)
@@ -256,7 +245,6 @@ def test_stale_watch_does_not_cause_a_second_claim_for_a_slot(env):
     assert env.target() == 2
 
 
-@pytest.mark.requirement("CLAIM-199")
 def test_stale_watch_does_not_cause_a_claim_for_a_reclaimed_machine(env):
     env.group()
     (slot,) = env.slots(1)
@@ -276,7 +264,6 @@ def test_slot_claimed_concurrently_is_replaced_by_the_next_free_slot(env):
     assert env.target() == 3
 
 
-@pytest.mark.requirement("CLAIM-198")
 def test_claims_are_rolled_back_when_no_replacement_slot_is_free(env):
     env.group()
     first, _ = env.slots(2)
@@ -351,7 +338,6 @@ def test_claims_are_rolled_back_when_the_client_has_stopped_waiting(env):
     assert env.target() == 0
 
 
-@pytest.mark.requirement("CLAIM-37")
 def test_concurrent_increases_never_exceed_the_free_slots(env):
     env.group()
     env.slots(5)
@@ -372,7 +358,6 @@ def test_concurrent_increases_never_exceed_the_free_slots(env):
     assert env.target() == 4
 
 
-@pytest.mark.requirement("SCHEDULE-20")
 def test_scheduled_slot_is_free_only_while_its_window_is_open(env, clock):
     env.group()
     (slot,) = env.slots(1)
@@ -418,7 +403,6 @@ def test_failed_claim_without_a_finalizer_does_not_block_the_slot(env):
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == [slot.name]
 
 
-@pytest.mark.requirement("FAULT-40")
 @pytest.mark.parametrize("timeout", ["600", "5m", None], ids=["readable", "unreadable", "missing"])
 def test_locked_slot_is_claimed_last_even_if_cheapest(env, clock, timeout):
     annotations = {names.ANNOTATION_LOCK: "firmware", names.ANNOTATION_LOCK_OWNER: "firmware-flow/0"}

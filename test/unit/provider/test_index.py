@@ -118,7 +118,6 @@ def test_job_is_indexed_by_its_environment_variables_not_labels_or_owners(make_j
     assert [found.name for found in index.jobs_of(SLOT)] == ["job"]
 
 
-@pytest.mark.requirement("FIELD-77")
 def test_late_response_does_not_restore_a_deleted_claim(make_claim, make_slot):
     index = PoolIndex()
     claim = make_claim(make_slot("w1"), uid="u", version="10")

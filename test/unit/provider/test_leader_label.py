@@ -21,7 +21,6 @@ def leaders(store):
     return [pod.name for pod in store.all(Pod) if pod.metadata.labels.get(LABEL_LEADER) == "true"]
 
 
-@pytest.mark.requirement("CLAIM-206")
 def test_only_the_leader_pod_has_the_label(pods):
     LeaderLabel(pods, "a", SYSTEM).acquire()
     assert leaders(pods) == ["a"]

@@ -58,7 +58,6 @@ def test_node_being_deleted_keeps_its_group_until_it_is_gone(env, slot):
     assert group_of(env, "lab-0") == "lab"
 
 
-@pytest.mark.requirement("CLAIM-203")
 def test_running_machine_without_a_claim_has_no_group(env, slot):
     env.node("lab-0")
     assert group_of(env, "lab-0") == ""
@@ -70,7 +69,6 @@ def test_machine_with_a_finished_claim_has_no_group(env, slot):
     assert group_of(env, "lab-0") == ""
 
 
-@pytest.mark.requirement("CLAIM-203")
 def test_reclaimed_machine_has_no_group(env, slot):
     env.claim(slot, phase="ready")
     env.node("lab-0")
@@ -93,7 +91,6 @@ def test_machine_has_no_group_as_soon_as_a_reclaim_is_requested(env):
     assert group_of(env, "w1") == ""
 
 
-@pytest.mark.requirement("CLAIM-203")
 def test_reclaimed_machine_keeps_its_group_while_the_autoscaler_deletes_it(env, slot):
     env.claim(slot, phase="ready")
     env.node("lab-0", taints=[names.TAINT_TO_BE_DELETED])
@@ -171,7 +168,6 @@ def test_node_is_matched_by_node_name_not_slot_name(env):
     assert group_of(env, "slot-a") == ""
 
 
-@pytest.mark.requirement("FAULT-90")
 def test_empty_node_name_has_no_group(env, slot):
     env.claim(slot, phase="ready")
     assert group_of(env, "", "") == ""

@@ -9,7 +9,6 @@ def only_instance(env):
     return instance
 
 
-@pytest.mark.requirement("CLAIM-195")
 def test_claim_without_a_node_is_listed_with_its_placeholder_id(env):
     env.group()
     (slot,) = env.slots(1)
@@ -19,7 +18,6 @@ def test_claim_without_a_node_is_listed_with_its_placeholder_id(env):
     assert only_instance(env).error is None
 
 
-@pytest.mark.requirement("CLAIM-195")
 def test_instance_id_is_exactly_the_provider_id_of_the_node(env):
     env.group()
     (slot,) = env.slots(1)
@@ -54,7 +52,6 @@ def test_instance_state_follows_the_claim(env, phase, deleting, state):
     assert only_instance(env).state is state
 
 
-@pytest.mark.requirement("CLAIM-193")
 @pytest.mark.parametrize(
     "reason",
     [
@@ -78,7 +75,6 @@ def test_failed_boot_is_listed_with_its_error_but_not_counted(env, reason):
     assert env.target() == 0
 
 
-@pytest.mark.requirement("CLAIM-194")
 @pytest.mark.parametrize("reason", ["Superseded", "SlotDeleted", "EmergencyReclaim", "MachineGone"])
 def test_claim_that_failed_for_another_reason_is_not_listed(env, reason):
     env.group()
@@ -94,7 +90,6 @@ def test_completed_claim_is_not_listed(env):
     assert env.instances() == {}
 
 
-@pytest.mark.requirement("CLAIM-193")
 def test_active_claim_replaces_a_failed_boot_with_the_same_id(env):
     env.group(nodeObjects="Keep")
     (slot,) = env.slots(1)
@@ -130,7 +125,6 @@ def test_machines_without_a_claim_are_not_listed(env):
     assert env.instances() == {}
 
 
-@pytest.mark.requirement("CLAIM-192")
 def test_every_claim_in_the_target_has_an_instance(env):
     env.group()
     for slot, phase in zip(env.slots(3), (None, "booting", "ready"), strict=True):
@@ -139,7 +133,6 @@ def test_every_claim_in_the_target_has_an_instance(env):
     assert len(counted) == env.target() == 3
 
 
-@pytest.mark.requirement("FIELD-20")
 @pytest.mark.parametrize("old_node_ready", ["True", "False", "Unknown"])
 @pytest.mark.parametrize("provider_id", ["homelab://pool/lab-0/an-earlier-claim", "k3s://lab-0"])
 def test_instance_id_is_stable_until_the_node_of_this_boot_registers(env, old_node_ready, provider_id):

@@ -10,7 +10,6 @@ def sizes(env):
     return {view.id: (view.min_size, view.target, view.max_size) for view in env.pool.views()}
 
 
-@pytest.mark.requirement("CLAIM-233")
 def test_max_size_counts_only_claimed_and_free_slots(env):
     env.group("a", minSize=1, maxSize=5)
     env.group("b")
@@ -21,21 +20,18 @@ def test_max_size_counts_only_claimed_and_free_slots(env):
     assert sizes(env) == {"a": (1, 1, 3), "b": (0, 0, 1)}
 
 
-@pytest.mark.requirement("CLAIM-233")
 def test_max_size_is_capped_by_the_group_spec(env):
     env.group("a", maxSize=2)
     env.slots(3, "a")
     assert sizes(env) == {"a": (0, 0, 2)}
 
 
-@pytest.mark.requirement("CLAIM-233")
 def test_min_size_is_capped_at_max_size(env):
     env.group("a", minSize=3)
     env.slots(1, "a")
     assert sizes(env) == {"a": (1, 0, 1)}
 
 
-@pytest.mark.requirement("CLAIM-9")
 def test_claim_counts_for_the_current_group_of_its_slot(env):
     env.group("a")
     env.group("b")
@@ -45,7 +41,6 @@ def test_claim_counts_for_the_current_group_of_its_slot(env):
     assert {name: target for name, (_, target, _) in sizes(env).items()} == {"a": 0, "b": 1}
 
 
-@pytest.mark.requirement("CLAIM-8")
 def test_labels_and_owner_references_of_claims_are_ignored(env):
     env.group("a")
     env.group("b")
@@ -65,7 +60,6 @@ def test_deleting_group_is_listed_without_free_slots_while_it_has_instances(env)
     assert sizes(env) == {}
 
 
-@pytest.mark.requirement("CLAIM-191")
 def test_node_readiness_does_not_change_the_target(env):
     env.group()
     (slot,) = env.slots(1)
@@ -85,7 +79,6 @@ def test_slot_status_does_not_change_the_sizes(env):
         assert sizes(env) == before
 
 
-@pytest.mark.requirement("CLAIM-191")
 def test_finished_and_deleting_claims_are_not_in_the_target(env):
     env.group()
     first, second, third = env.slots(3)
@@ -95,7 +88,6 @@ def test_finished_and_deleting_claims_are_not_in_the_target(env):
     assert env.target() == 0
 
 
-@pytest.mark.requirement("CLAIM-10")
 def test_claim_without_a_phase_is_in_the_target(env):
     env.group()
     (slot,) = env.slots(1)
@@ -104,7 +96,6 @@ def test_claim_without_a_phase_is_in_the_target(env):
     assert len(env.instances()) == 1
 
 
-@pytest.mark.requirement("CLAIM-237")
 def test_group_ids_include_the_namespace_when_all_namespaces_are_served(env, clock, settings):
     env.group()
     env.slots(1)
@@ -159,7 +150,6 @@ def test_two_claims_of_one_slot_count_as_one_machine(env):
     assert sizes(env) == {"a": (0, 1, 1)}
 
 
-@pytest.mark.requirement("FAULT-93")
 def test_repeated_refresh_changes_neither_sizes_nor_claims(env):
     env.group("a")
     first, _ = env.slots(2, "a")

@@ -38,7 +38,6 @@ def durations(result):
     return [value.duration / MINUTE for value in old]
 
 
-@pytest.mark.requirement("CLAIM-204", "STATE-81")
 def test_group_without_options_uses_the_autoscaler_flags():
     assert not has_autoscaling_options(group(minSize=1, maxSize=3, nodeLabels={"a": "b"}).spec)
 
@@ -73,7 +72,6 @@ def test_current_field_takes_precedence_over_the_legacy_field():
     assert durations(autoscaling_options(group(scaleDownUnneededTime="1m"), both))[2] == 5
 
 
-@pytest.mark.requirement("STATE-81")
 def test_every_option_can_be_set():
     result = autoscaling_options(
         group(

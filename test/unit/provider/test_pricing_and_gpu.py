@@ -21,7 +21,6 @@ def test_template_has_the_price_of_the_cheapest_free_slot(env):
     assert price(env, labels) == pytest.approx(0.40)
 
 
-@pytest.mark.requirement("CLAIM-204")
 def test_node_has_the_price_of_its_slot(env):
     env.group()
     env.slot("cheap", pricing={"hourlyRate": "0.10"})

@@ -50,7 +50,6 @@ def test_registered_node_is_used_without_any_configured_capacity(env):
     assert amounts(template.status.allocatable) == {"cpu": "3900m", "memory": "8Gi", "pods": "60"}
 
 
-@pytest.mark.requirement("CLAIM-204")
 def test_template_without_any_source_is_valid_with_zero_resources():
     node = template_node(group(), [], [])
     assert amounts(node.status.allocatable) == {"cpu": "0", "memory": "0", "pods": "110"}
@@ -119,7 +118,6 @@ def test_taints_to_remove_match_by_key_and_do_not_override_node_taints(make_slot
     assert taints_of(node) == {("both", "", "NoSchedule")}
 
 
-@pytest.mark.requirement("NODEMETA-16")
 def test_template_has_only_the_configured_keys_that_all_slots_agree_on(make_slot):
     agreed = {"site": "home", "kubectl.kubernetes.io/x": ""}
     slots = [
@@ -133,7 +131,6 @@ def test_template_has_only_the_configured_keys_that_all_slots_agree_on(make_slot
     assert metadata.annotations == {"site": "home"}
 
 
-@pytest.mark.requirement("NODEMETA-11")
 def test_node_capacity_overrides_only_the_listed_resources_of_its_own_node(make_slot):
     reported = {"allocatable": {"cpu": "4", "memory": "8Gi", "pods": "60"}}
     slot = remembering(make_slot, "a", reported, nodeCapacity={"cpu": 16})
@@ -187,7 +184,6 @@ def remembering(make_slot, name, record, **spec):
     return slot.model_copy(update={"metadata": slot.metadata.model_copy(update={"annotations": annotations})})
 
 
-@pytest.mark.requirement("NODEMETA-11")
 def test_remembered_nodes_supply_what_the_specs_leave_out(make_slot):
     taints = [{"key": "dedicated", "effect": "NoSchedule"}]
     shared = {"cpu": "8", "nvidia.com/gpu": "1", "ephemeral-storage": "1Ti"}
@@ -206,7 +202,6 @@ def test_remembered_nodes_supply_what_the_specs_leave_out(make_slot):
     assert missing_capacity_message(group(), slots) is None
 
 
-@pytest.mark.requirement("NODEMETA-13")
 def test_gpu_listed_on_slots_gives_a_gpu_label(make_slot):
     slot = remembering(make_slot, "a", {"labels": {"gpu": "yes"}}, nodeCapacity={"nvidia.com/gpu": "1"})
     assert gpu_label([template_node(group(), [slot], [])]) == "gpu"

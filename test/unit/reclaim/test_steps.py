@@ -1,6 +1,5 @@
 """Tests for the time limit of a reclaim's steps."""
 
-import pytest
 from runtime_helpers import FakeClock
 
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
@@ -8,7 +7,6 @@ from homelab_autoscaler.runtime import deadline
 from homelab_autoscaler.runtime.errors import TransportError
 
 
-@pytest.mark.requirement("RECLAIM-58")
 def test_request_that_hangs_leaves_time_for_the_next_step():
     clock = FakeClock()
     steps = StepRunner(clock)

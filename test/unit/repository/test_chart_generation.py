@@ -16,7 +16,6 @@ def run_chart_check(root):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CHANGE-8")
 def test_committed_chart_is_up_to_date():
     result = run_chart_check(ROOT)
     assert result.returncode == 0, result.stderr

@@ -34,7 +34,6 @@ def test_build_context_includes_every_source_file():
     assert [name for name in needed if not is_in_build_context(name)] == []
 
 
-@pytest.mark.requirement("SEC-7")
 @pytest.mark.parametrize(
     "folder", ["", "api/", "requirements/", "homelab_autoscaler/", "homelab_autoscaler/web/static/"]
 )

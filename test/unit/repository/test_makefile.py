@@ -41,7 +41,6 @@ def test_help_lists_at_most_15_targets():
     assert 0 < len(run("make", "--no-print-directory", "help").splitlines()) <= 15
 
 
-@pytest.mark.requirement("SEC-5")
 def test_release_workflow_scans_every_platform_before_it_publishes_and_signs():
     steps = yaml.safe_load((WORKFLOWS / "release.yml").read_text("utf-8"))["jobs"]["release"]["steps"]
     before, _, after = "\n".join(step.get("run", "") for step in steps).partition("make publish ")
@@ -51,7 +50,6 @@ def test_release_workflow_scans_every_platform_before_it_publishes_and_signs():
     assert not [step for step in steps if step.get("continue-on-error")]
 
 
-@pytest.mark.requirement("SEC-7")
 def test_every_action_is_pinned_to_a_commit():
     actions = re.findall(r"uses: (\S+)", "".join(path.read_text("utf-8") for path in WORKFLOWS.iterdir()))
     assert actions

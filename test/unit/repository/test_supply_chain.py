@@ -14,7 +14,6 @@ LOCKS = sorted((ROOT / "requirements").glob("*.lock"))
 INSTALLS = re.findall(r"pip .*install ([^\n]*)", (ROOT / "Dockerfile").read_text(encoding="utf-8"))
 
 
-@pytest.mark.requirement("FAULT-132")
 @pytest.mark.parametrize("lock", LOCKS, ids=lambda lock: lock.stem)
 def test_every_requirement_is_pinned_with_hashes(lock):
     text = lock.read_text(encoding="utf-8").replace("\\\n", " ")
@@ -69,7 +68,6 @@ def test_lock_files_satisfy_every_declared_dependency():
     assert unsatisfied == [], "run `make lock`"
 
 
-@pytest.mark.requirement("FAULT-132", "SEC-7")
 def test_image_installs_only_locked_or_locally_built_wheels():
     assert len(INSTALLS) == 3
     for arguments in INSTALLS:

@@ -18,7 +18,6 @@ def checks():
     return checks
 
 
-@pytest.mark.requirement("RUNTIME-82")
 def test_failure_reasons_are_not_in_the_response(checks):
     report = checks.handle("/readyz", {})
     assert report.status == 500
@@ -27,14 +26,12 @@ def test_failure_reasons_are_not_in_the_response(checks):
     assert "secret" not in report.body
 
 
-@pytest.mark.requirement("RUNTIME-82")
 def test_each_check_has_its_own_path(checks):
     assert checks.handle("/readyz/good", {}).status == 200
     assert checks.handle("/readyz/bad/", {}).status == 500
     assert checks.handle("/readyz/none", {}).status == 404
 
 
-@pytest.mark.requirement("RUNTIME-82")
 def test_checks_can_be_excluded_and_unknown_names_are_reported(checks):
     assert checks.handle("/readyz", {"exclude": ["bad"]}).status == 200
     report = checks.handle("/readyz", {"exclude": ["bad", "typo"], "verbose": [""]})
@@ -43,14 +40,12 @@ def test_checks_can_be_excluded_and_unknown_names_are_reported(checks):
     assert 'no matches for "typo"' in report.body
 
 
-@pytest.mark.requirement("RUNTIME-82")
 def test_endpoint_without_checks_passes(checks):
     assert checks.handle("/healthz", {}).body == "ok\n"
     assert "[+]ping ok" in checks.handle("/healthz", {"verbose": [""]}).body
     assert checks.handle("/metrics", {}) is None
 
 
-@pytest.mark.requirement("RUNTIME-82")
 def test_duplicate_invalid_and_late_checks_are_rejected(checks):
     with pytest.raises(ValueError, match="taken"):
         checks.add_readyz("good", lambda: None)

@@ -86,7 +86,6 @@ def read_until_closed(connection):
     return received
 
 
-@pytest.mark.requirement("FIELD-13")
 def test_connection_flood_does_not_block_a_probe(connect, monkeypatch):
     monkeypatch.setattr("homelab_autoscaler.runtime.http.server.CLIENT_TIMEOUT", 10 * TIMEOUT_SECONDS)
     server = monitoring_server("127.0.0.1:0", checks=HealthChecks())
@@ -103,7 +102,6 @@ def test_connection_flood_does_not_block_a_probe(connect, monkeypatch):
         )
 
 
-@pytest.mark.requirement("SEC-202")
 def test_connection_limit_also_ends_a_request_whose_body_is_not_being_read(connect):
     waiting = []
 
@@ -152,7 +150,6 @@ def test_probe_does_not_wait_for_a_slow_scrape(connect):
         assert all(b"200 OK" in scrape.recv(STATUS_LINE_BYTES) for scrape in scrapes)
 
 
-@pytest.mark.requirement("FIELD-13")
 @pytest.mark.parametrize(
     "head",
     [
@@ -170,7 +167,6 @@ def post_head(size):
     return b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % size
 
 
-@pytest.mark.requirement("FIELD-13", "SEC-202")
 def test_stalled_large_upload_makes_only_other_large_reviews_fail(admission, connect, monkeypatch):
     timeout = "homelab_autoscaler.runtime.webhook.server.REVIEW_TIMEOUT"
     # Brackets and commas inside a string do not count towards TOKEN_LIMIT.
@@ -185,7 +181,6 @@ def test_stalled_large_upload_makes_only_other_large_reviews_fail(admission, con
     assert post_review(admission, annotations=large)["allowed"]
 
 
-@pytest.mark.requirement("SEC-201")
 @pytest.mark.parametrize(
     "value",
     [
@@ -200,12 +195,10 @@ def test_unreadable_review_is_denied_with_its_uid(admission, value):
     assert (response["uid"], response["allowed"]) == ("r-1", False)
 
 
-@pytest.mark.requirement("SEC-201")
 def test_chunked_review_is_validated(admission):
     assert post(admission, iter([review_body()]))["allowed"]
 
 
-@pytest.mark.requirement("SEC-202")
 def test_compressed_body_is_not_decompressed(admission, connect):
     body = gzip.compress(review_body())
     head = post_head(len(body)).replace(b"Host: a", b"Host: a\r\nContent-Encoding: gzip")
@@ -217,7 +210,6 @@ def test_incomplete_body_times_out(admission, connect, monkeypatch):
     assert b" 408 " in connect(admission, post_head(10) + b"{").recv(STATUS_LINE_BYTES)
 
 
-@pytest.mark.requirement("FIELD-13")
 @pytest.mark.parametrize(("count", "message"), [(TOKEN_LIMIT, "JSON tokens"), (1000, "1000 unreadable fields")])
 def test_review_that_would_take_too_much_memory_to_decode_is_denied(admission, count, message):
     # Each `{}` is a JSON token and also an invalid finalizer.
@@ -263,7 +255,6 @@ AMBIGUOUS_FRAMING = [
 ]
 
 
-@pytest.mark.requirement("SEC-204")
 def test_bytes_after_a_request_are_never_served_as_a_second_request(listener, connect):
     server, head = listener
     smuggled = head + b"Connection: close\r\n\r\n"
@@ -272,7 +263,6 @@ def test_bytes_after_a_request_are_never_served_as_a_second_request(listener, co
         assert read_until_closed(connect(server, sent)).count(b"\r\nDate: ") == 1, framing
 
 
-@pytest.mark.requirement("SEC-202")
 @pytest.mark.parametrize("prefix", [b"", b"\r\n\r\n"], ids=["plain", "after empty lines"])
 def test_headers_that_are_too_large_together_end_the_connection(listener, connect, prefix):
     server, head = listener

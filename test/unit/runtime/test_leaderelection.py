@@ -148,7 +148,6 @@ def advance_time(clock, seconds, until=lambda: False, step=0.5):
     return passed
 
 
-@pytest.mark.requirement("RUNTIME-70")
 def test_first_candidate_creates_the_lease_and_becomes_leader(server, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -178,7 +177,6 @@ def test_new_leader_records_when_the_lease_became_vacant(clock, candidate):
     assert (a.leadership.vacant_since, b.leadership.vacant_since) == (None, left)
 
 
-@pytest.mark.requirement("RUNTIME-71")
 def test_standby_becomes_leader_when_the_lease_expires(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -192,7 +190,6 @@ def test_standby_becomes_leader_when_the_lease_expires(server, clock, candidate)
     assert not a.leadership.is_leader()
 
 
-@pytest.mark.requirement("RUNTIME-72")
 def test_standby_becomes_leader_at_its_next_attempt_after_a_release(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -207,7 +204,6 @@ def test_standby_becomes_leader_at_its_next_attempt_after_a_release(server, cloc
     assert server.spec["leaseTransitions"] == 1
 
 
-@pytest.mark.requirement("RUNTIME-72")
 def test_release_is_retried_on_conflict(server, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -224,7 +220,6 @@ def test_forbidden_release_is_not_retried(server, candidate):
     assert server.requests.count("patch") == 1
 
 
-@pytest.mark.requirement("RUNTIME-72")
 def test_release_does_not_change_a_lease_held_by_another(server, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -233,7 +228,6 @@ def test_release_does_not_change_a_lease_held_by_another(server, candidate):
     assert server.spec["holderIdentity"] == "b"
 
 
-@pytest.mark.requirement("RUNTIME-73")
 def test_leader_survives_an_outage_shorter_than_the_renew_deadline(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -246,7 +240,6 @@ def test_leader_survives_an_outage_shorter_than_the_renew_deadline(server, clock
     assert a.outcome is None
 
 
-@pytest.mark.requirement("RUNTIME-73")
 def test_leader_loses_the_lease_in_an_outage_longer_than_the_renew_deadline(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -258,7 +251,6 @@ def test_leader_loses_the_lease_in_an_outage_longer_than_the_renew_deadline(serv
     assert not a.leadership.is_leader()
 
 
-@pytest.mark.requirement("FIELD-167")
 def test_leadership_lost_includes_the_servers_denial_message(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -283,7 +275,6 @@ def test_leadership_is_lost_immediately_when_another_holds_the_lease(server, clo
     assert passed <= 3
 
 
-@pytest.mark.requirement("RUNTIME-75")
 def test_renewal_reads_the_lease_only_after_a_conflict(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -299,7 +290,6 @@ def test_renewal_reads_the_lease_only_after_a_conflict(server, clock, candidate)
     assert len(a.slow) == 1
 
 
-@pytest.mark.requirement("RUNTIME-71")
 def test_clock_skew_does_not_affect_the_election(server, clock, candidate):
     skewed = FakeClock(clock.now() + timedelta(days=1))
     a = candidate("a").compete()
@@ -312,7 +302,6 @@ def test_clock_skew_does_not_affect_the_election(server, clock, candidate):
     assert not b.leadership.is_leader()
 
 
-@pytest.mark.requirement("RUNTIME-71")
 def test_lease_with_a_future_renew_time_expires_by_the_local_clock(server, clock, candidate):
     future = format_micro_time(clock.now() + timedelta(days=365))
     server.body = {
@@ -325,7 +314,6 @@ def test_lease_with_a_future_renew_time_expires_by_the_local_clock(server, clock
     assert b.leadership.transitions == 5
 
 
-@pytest.mark.requirement("RUNTIME-74")
 def test_paused_process_is_not_leader_after_the_renew_deadline(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -347,7 +335,6 @@ def test_leadership_never_expires_without_an_election(clock):
     leadership.check()
 
 
-@pytest.mark.requirement("RUNTIME-75")
 def test_renewal_keeps_the_acquire_time(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -357,7 +344,6 @@ def test_renewal_keeps_the_acquire_time(server, clock, candidate):
     assert server.spec["renewTime"] != renewed
 
 
-@pytest.mark.requirement("RUNTIME-75")
 def test_same_identity_reacquires_without_a_transition(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -366,7 +352,6 @@ def test_same_identity_reacquires_without_a_transition(server, clock, candidate)
     assert server.spec["leaseTransitions"] == 0
 
 
-@pytest.mark.requirement("RUNTIME-70")
 def test_retry_period_has_up_to_120_percent_jitter(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -384,7 +369,6 @@ def test_stop_ends_a_waiting_candidate(server, clock, candidate):
     assert b.outcome is None
 
 
-@pytest.mark.requirement("RUNTIME-70")
 @pytest.mark.parametrize(
     "options",
     [
@@ -405,7 +389,6 @@ def test_default_identities_are_unique():
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-35", "FIELD-83")
 def test_occasional_renewal_timeout_does_not_lose_leadership(server, clock, candidate):
     """The renewal is committed, but the client times out after half of the renew deadline."""
     leader = candidate("a")
@@ -426,7 +409,6 @@ def test_occasional_renewal_timeout_does_not_lose_leadership(server, clock, cand
     assert server.spec["leaseTransitions"] == 0
 
 
-@pytest.mark.requirement("OPS-2")
 @pytest.mark.parametrize("leads", [True, False])
 def test_decreased_lease_version_stops_leader_and_standby(server, clock, candidate, leads):
     a = candidate("a")

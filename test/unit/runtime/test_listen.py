@@ -71,7 +71,6 @@ def without_ipv6(request, monkeypatch):
     monkeypatch.setattr(socket, "socket", Refusing)
 
 
-@pytest.mark.requirement("FIELD-177")
 @pytest.mark.parametrize("host", ["", "::", "localhost"])
 def test_wildcard_and_localhost_listen_on_every_available_family(host):
     with listening(host) as port:
@@ -93,7 +92,6 @@ def test_ipv4_wildcard_does_not_listen_on_ipv6():
         assert reachable_addresses(port) == ["127.0.0.1"]
 
 
-@pytest.mark.requirement("FIELD-177")
 @pytest.mark.usefixtures("without_ipv6")
 @pytest.mark.parametrize("host", ["", "::", "localhost"])
 def test_listen_falls_back_to_ipv4_without_ipv6(host):
@@ -123,7 +121,6 @@ def test_failed_listen_leaves_no_socket_open():
         assert reachable_addresses(port) == LOOPBACKS
 
 
-@pytest.mark.requirement("FIELD-7")
 @pytest.mark.parametrize("address", [":0", "[::]:0", "localhost:0"])
 def test_probes_respond_on_every_loopback_address(address):
     server = monitoring_server(address, checks=HealthChecks())
@@ -142,7 +139,6 @@ def test_probes_respond_on_every_loopback_address(address):
     assert responses == dict.fromkeys(LOOPBACKS, b"ok\n")
 
 
-@pytest.mark.requirement("FIELD-7")
 def test_agent_metrics_are_served_on_every_family():
     with serve_metrics(":0", dict) as server:
         reachable = reachable_addresses(server.server_port)

@@ -92,7 +92,6 @@ def get(url):
             return error.code, error.read().decode()
 
 
-@pytest.mark.requirement("RUNTIME-77")
 def test_runnable_groups_start_and_stop_in_order(start):
     journal = []
     manager = make_manager(start)
@@ -108,7 +107,6 @@ def test_runnable_groups_start_and_stop_in_order(start):
     assert [entry for entry in journal if entry[0] == "-"] == ["-other", "-leader", "-webhook"]
 
 
-@pytest.mark.requirement("FIELD-67", "RUNTIME-78")
 def test_failing_runnable_stops_the_manager_with_its_error(start):
     class Broken:
         def run(self, stop):
@@ -126,7 +124,6 @@ def test_failing_runnable_stops_the_manager_with_its_error(start):
     assert journal == ["+leader", "-leader"]
 
 
-@pytest.mark.requirement("RUNTIME-77")
 def test_grace_period_error_names_the_hung_runnable(start):
     release = threading.Event()
 
@@ -146,7 +143,6 @@ def test_grace_period_error_names_the_hung_runnable(start):
     assert "hung-one" in str(error)
 
 
-@pytest.mark.requirement("RUNTIME-77")
 def test_default_grace_period_is_30_seconds(start):
     release = threading.Event()
 
@@ -173,7 +169,6 @@ def test_default_grace_period_is_30_seconds(start):
     assert "30s" in str(error)
 
 
-@pytest.mark.requirement("RUNTIME-81")
 def test_probes_respond_during_shutdown(start):
     release = threading.Event()
 
@@ -192,7 +187,6 @@ def test_probes_respond_during_shutdown(start):
     assert running.end() is None
 
 
-@pytest.mark.requirement("FAULT-30", "RUNTIME-76")
 def test_liveness_fails_when_the_leader_stops_renewing(start):
     clock = FakeClock()
     election = LeaderElectionOptions(name="lock", namespace="ns")
@@ -206,7 +200,6 @@ def test_liveness_fails_when_the_leader_stops_renewing(start):
     assert manager.checks.handle("/readyz", {"exclude": ["informers"]}).status == 200
 
 
-@pytest.mark.requirement("RUNTIME-40")
 def test_leader_election_has_its_own_connections_and_timeout(start):
     election = LeaderElectionOptions(name="lock", namespace="ns")
     manager = make_manager(start, leader_election=election)
@@ -215,7 +208,6 @@ def test_leader_election_has_its_own_connections_and_timeout(start):
     assert client._sender._timeout == 5.0
 
 
-@pytest.mark.requirement("RUNTIME-78")
 def test_runnable_added_late_starts_but_is_rejected_after_shutdown(start):
     journal = []
     manager = make_manager(start)
@@ -231,7 +223,6 @@ def test_runnable_added_late_starts_but_is_rejected_after_shutdown(start):
         manager.add(RecordingRunnable("later", journal))
 
 
-@pytest.mark.requirement("RUNTIME-78")
 def test_manager_cannot_run_twice(start):
     manager = make_manager(start)
     start(manager).end()
@@ -239,7 +230,6 @@ def test_manager_cannot_run_twice(start):
         manager.run(StopSignal())
 
 
-@pytest.mark.requirement("RUNTIME-59")
 def test_duplicate_controller_name_is_rejected(start):
     manager = make_manager(start)
 
@@ -272,7 +262,6 @@ def test_owned_object_enqueues_its_owner(start):
         ControllerBuilder(manager, "other").owns(Job)
 
 
-@pytest.mark.requirement("RUNTIME-81")
 def test_probes_respond_before_cache_sync_and_readiness_waits_for_it(start):
     manager = make_manager(start, health_address="127.0.0.1:0")
     manager.cache.informer(CoreNode)
@@ -299,7 +288,6 @@ def test_probes_respond_before_cache_sync_and_readiness_waits_for_it(start):
     running.end()
 
 
-@pytest.mark.requirement("FAULT-21")
 def test_readiness_fails_while_an_informer_receives_nothing(start):
     manager = make_manager(start, health_address="127.0.0.1:0")
     clock = FakeClock()
@@ -316,7 +304,6 @@ def test_readiness_fails_while_an_informer_receives_nothing(start):
     running.end()
 
 
-@pytest.mark.requirement("RUNTIME-89")
 def test_standard_metrics_are_exported_before_the_first_reconcile(start):
     manager = make_manager(start, metrics_address="127.0.0.1:0")
 
@@ -339,7 +326,6 @@ def test_standard_metrics_are_exported_before_the_first_reconcile(start):
         assert line in body
 
 
-@pytest.mark.requirement("RUNTIME-80")
 def test_threads_are_named_and_end_with_the_manager(start):
     before = set(threading.enumerate())
     manager = make_manager(start, health_address="127.0.0.1:0", metrics_address="127.0.0.1:0")

@@ -87,7 +87,6 @@ def world():
         harness.end()
 
 
-@pytest.mark.requirement("SCHEDULE-36")
 def test_event_has_its_object_source_and_timestamp(world):
     w = world().start()
     w.record(type_="Warning")
@@ -120,7 +119,6 @@ def test_event_for_a_cluster_scoped_object_uses_the_default_namespace(world):
     assert w.api.events[0]["metadata"]["namespace"] == "default"
 
 
-@pytest.mark.requirement("STATE-76", "RUNTIME-84")
 def test_repeat_updates_the_count_and_last_timestamp(world):
     w = world().start()
     w.record()
@@ -134,7 +132,6 @@ def test_repeat_updates_the_count_and_last_timestamp(world):
     assert event["lastTimestamp"] == "2026-01-01T00:01:00Z"
 
 
-@pytest.mark.requirement("RUNTIME-86")
 def test_repeat_of_an_expired_event_creates_a_new_one(world):
     w = world().start()
     w.record()
@@ -145,7 +142,6 @@ def test_repeat_of_an_expired_event_creates_a_new_one(world):
     assert [event["count"] for event in w.api.events] == [1]
 
 
-@pytest.mark.requirement("STATE-76", "RUNTIME-84")
 def test_similar_events_are_aggregated_from_the_tenth_message(world):
     w = world().start()
     for number in range(12):
@@ -157,7 +153,6 @@ def test_similar_events_are_aggregated_from_the_tenth_message(world):
     assert w.api.events[9]["count"] == 3
 
 
-@pytest.mark.requirement("RUNTIME-84")
 def test_aggregation_resets_after_the_window(world):
     w = world().start()
     for number in range(9):
@@ -169,7 +164,6 @@ def test_aggregation_resets_after_the_window(world):
     assert w.api.events[-1]["message"] == "message 10"
 
 
-@pytest.mark.requirement("RUNTIME-85")
 def test_object_is_limited_to_25_events_then_one_every_five_minutes(world):
     w = world().start()
     for number in range(30):
@@ -187,7 +181,6 @@ def test_object_is_limited_to_25_events_then_one_every_five_minutes(world):
     assert w.api.events[-1]["reason"] == "Later"
 
 
-@pytest.mark.requirement("RUNTIME-86")
 def test_event_is_retried_and_counted_once_after_an_outage(world):
     w = world().start()
     w.api.fail = [TransportError("away"), TransportError("away"), None]
@@ -203,7 +196,6 @@ def test_event_is_retried_and_counted_once_after_an_outage(world):
     assert event["count"] == 1
 
 
-@pytest.mark.requirement("RUNTIME-86")
 def test_event_is_dropped_after_twelve_attempts(world):
     w = world().start()
     w.api.fail = [TransportError("away")] * 12
@@ -220,7 +212,6 @@ def test_event_is_dropped_after_twelve_attempts(world):
     assert len(w.api.events) == 1
 
 
-@pytest.mark.requirement("RUNTIME-86")
 def test_denied_event_is_not_retried(world):
     w = world().start()
     details = {"causes": [{"reason": "NamespaceTerminating"}]}
@@ -232,7 +223,6 @@ def test_denied_event_is_not_retried(world):
     assert [entry["log_level"] for entry in logs] == ["debug"]
 
 
-@pytest.mark.requirement("RUNTIME-83")
 def test_full_queue_drops_events_without_blocking(world):
     w = world(queue_size=3)
     with structlog.testing.capture_logs():
@@ -262,7 +252,6 @@ def test_long_message_is_truncated(world):
     assert len(w.api.events[0]["message"]) == 1024
 
 
-@pytest.mark.requirement("RUNTIME-88")
 def test_same_dedupe_values_are_dropped_for_two_minutes(world):
     w = world().start()
 

@@ -2,7 +2,6 @@
 
 import threading
 
-import pytest
 from runtime_helpers import FakeClock
 
 from homelab_autoscaler.runtime import StopSignal, SystemClock
@@ -19,7 +18,6 @@ def test_setting_a_signal_sets_its_children_but_not_its_parent():
     assert parent.child().is_set()
 
 
-@pytest.mark.requirement("SEC-302")
 def test_system_clock_can_wait_for_thousands_of_years():
     condition = threading.Condition()
 

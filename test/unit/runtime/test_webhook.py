@@ -91,7 +91,6 @@ def post(server, path, body):
             return error.code, error.read().decode()
 
 
-@pytest.mark.requirement("RUNTIME-93")
 def test_review_reaches_its_handler_and_the_response_repeats_its_uid(server):
     seen = []
 
@@ -115,7 +114,6 @@ def test_review_reaches_its_handler_and_the_response_repeats_its_uid(server):
     assert request.decode_old(CoreNode).name == ""
 
 
-@pytest.mark.requirement("RUNTIME-93")
 def test_denial_lists_fields_in_the_message_and_in_the_causes(server):
     cause = FieldCause("spec.group", 'must be the name of a Group, such as "rack-1"')
     webhook = server(check=lambda request: deny("the node is invalid", cause, warnings=["old field"]))
@@ -131,7 +129,6 @@ def test_denial_lists_fields_in_the_message_and_in_the_causes(server):
     ]
 
 
-@pytest.mark.requirement("FIELD-11")
 def test_denial_is_logged_with_the_message_that_the_user_sees(server, monkeypatch):
     logged = LogCapture()
     log = structlog.wrap_logger(None, [logged], structlog.BoundLogger)
@@ -167,14 +164,12 @@ def test_handler_that_is_not_ready_returns_503(server):
     assert webhook.metrics.registry.get_sample_value("controller_runtime_webhook_panics_total") == 0
 
 
-@pytest.mark.requirement("RUNTIME-93")
 def test_allowed_request_can_have_warnings(server):
     webhook = server(check=lambda request: allow("mind the gap"))
     _, reply_body = post(webhook, "/check", review())
     assert reply_body["response"] == {"uid": "r1", "allowed": True, "warnings": ["mind the gap"]}
 
 
-@pytest.mark.requirement("RUNTIME-93")
 def test_mutation_is_returned_as_a_base64_json_patch(server):
     operations = [{"op": "add", "path": "/metadata/labels", "value": {"a": "b"}}]
     webhook = server(change=lambda request: mutate(operations))
@@ -193,7 +188,6 @@ def test_invalid_object_is_denied_with_its_field_paths(server):
     assert "no object" in reply_body["response"]["status"]["message"]
 
 
-@pytest.mark.requirement("RUNTIME-93")
 def test_handler_exception_denies_the_request_and_is_counted(server):
     def broken(request):
         raise KeyError("bug")
@@ -238,7 +232,6 @@ def test_field_path_uses_kubernetes_notation():
     assert field_path(("spec", "volumes", 0, "name")) == "spec.volumes[0].name"
 
 
-@pytest.mark.requirement("RUNTIME-92")
 def test_readiness_requires_a_running_server_and_a_valid_certificate():
     clock = FakeClock()
     certificates = MountedCertificates.__new__(MountedCertificates)
@@ -278,7 +271,6 @@ def write_pair(directory, pair):
     (directory / "tls.crt").write_bytes(pair.certificate)
 
 
-@pytest.mark.requirement("SEC-206")
 def test_client_ca_is_enforced_and_reloaded(server, tmp_path):
     now = SystemClock().now()
     first, second = (create_ca(name, now, timedelta(days=1)) for name in ("first", "second"))
@@ -309,7 +301,6 @@ def test_client_ca_is_enforced_and_reloaded(server, tmp_path):
     assert not is_served(None)
 
 
-@pytest.mark.requirement("RUNTIME-91")
 def test_mounted_certificate_is_reloaded_without_a_restart(server, tmp_path):
     now = SystemClock().now()
     authority = create_ca("test", now, DAY)
@@ -331,7 +322,6 @@ def test_mounted_certificate_is_reloaded_without_a_restart(server, tmp_path):
     thread.join(5)
 
 
-@pytest.mark.requirement("RUNTIME-91")
 def test_partially_written_key_pair_keeps_the_old_pair_in_use(tmp_path):
     now = SystemClock().now()
     authority = create_ca("test", now, DAY)
@@ -351,7 +341,6 @@ def test_partially_written_key_pair_keeps_the_old_pair_in_use(tmp_path):
     assert metrics.registry.get_sample_value("certwatcher_read_certificate_errors_total") == 2
 
 
-@pytest.mark.requirement("RUNTIME-92")
 def test_expired_certificate_fails_the_readiness_check(tmp_path):
     clock = FakeClock()
     authority = create_ca("test", clock.now(), DAY)
@@ -427,7 +416,6 @@ def managed():
     return api, clock, lambda: ManagedCertificates(api, clock, options)
 
 
-@pytest.mark.requirement("RUNTIME-90")
 def test_generated_certificate_is_stored_and_its_ca_is_injected_once(managed, server):
     api, _, make = managed
     certificates = make()
@@ -440,7 +428,6 @@ def test_generated_certificate_is_stored_and_its_ca_is_injected_once(managed, se
     assert api.writes == []
 
 
-@pytest.mark.requirement("RUNTIME-90")
 def test_injected_ca_bundle_verifies_the_served_certificate(managed, server):
     api, clock, make = managed
     clock.set(SystemClock().now())
@@ -450,7 +437,6 @@ def test_injected_ca_bundle_verifies_the_served_certificate(managed, server):
     assert served_certificate(webhook.port, api.bundle()) == certificates.pair.certificate.decode().strip()
 
 
-@pytest.mark.requirement("RUNTIME-90")
 def test_replicas_share_one_ca(managed):
     api, _, make = managed
     one, two = make(), make()
@@ -460,7 +446,6 @@ def test_replicas_share_one_ca(managed):
     assert api.writes.count(("Secret", "certs")) == 1
 
 
-@pytest.mark.requirement("RUNTIME-90", "SEC-4")
 def test_serving_certificate_is_renewed_after_two_thirds_of_its_lifetime(managed):
     api, clock, make = managed
     certificates = make()
@@ -475,7 +460,6 @@ def test_serving_certificate_is_renewed_after_two_thirds_of_its_lifetime(managed
     assert api.bundle() == bundle
 
 
-@pytest.mark.requirement("OPS-4")
 @pytest.mark.parametrize("days", [100, 4000])
 def test_certificates_that_expired_during_downtime_are_reissued_at_startup(managed, days):
     api, clock, make = managed
@@ -489,7 +473,6 @@ def test_certificates_that_expired_during_downtime_are_reissued_at_startup(manag
     x509.load_pem_x509_certificate(certificates.pair.certificate).verify_directly_issued_by(authority)
 
 
-@pytest.mark.requirement("OPS-4")
 def test_not_yet_valid_certificate_is_reissued_unless_the_clock_predates_the_ca(managed):
     _, clock, make = managed
     certificates = make()
@@ -503,7 +486,6 @@ def test_not_yet_valid_certificate_is_reissued_unless_the_clock_predates_the_ca(
     assert certificates.pair == reissued
 
 
-@pytest.mark.requirement("RUNTIME-90")
 def test_old_ca_stays_in_the_bundle_until_it_expires(managed):
     api, clock, make = managed
     certificates = make()
@@ -518,7 +500,6 @@ def test_old_ca_stays_in_the_bundle_until_it_expires(managed):
     assert old not in api.bundle()
 
 
-@pytest.mark.requirement("RUNTIME-90")
 def test_corrupt_secret_is_regenerated(managed):
     api, _, make = managed
     make().ensure()
@@ -551,7 +532,6 @@ def test_changed_service_name_reissues_the_certificate(managed):
     assert "other.ns.svc" in certificates.pair.names()
 
 
-@pytest.mark.requirement("RUNTIME-90")
 def test_deleted_ca_bundle_is_restored(managed):
     api, clock, make = managed
     certificates = make()

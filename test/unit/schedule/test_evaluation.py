@@ -23,7 +23,6 @@ def machine(schedule, override=None, generation=1, **spec):
     return ScheduledMachine.model_validate({"metadata": metadata, "spec": spec})
 
 
-@pytest.mark.requirement("SCHEDULE-4")
 @pytest.mark.parametrize("number", range(60))
 @pytest.mark.matrix
 def test_cached_evaluation_equals_fresh_one(number):
@@ -86,7 +85,6 @@ def test_invalid_schedule_gives_blocking_error_and_no_window():
     assert found.blocking_error == 'spec.schedule.timezone: "Berlin" is not a known time zone: use "Europe/Berlin"'
 
 
-@pytest.mark.requirement("SCHEDULE-39")
 def test_invalid_duration_does_not_block_schedule():
     found = evaluate_schedule(machine(OFFICE, nodeDrainTimeout="soon"), NOON)
     assert found.is_open

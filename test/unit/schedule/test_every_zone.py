@@ -91,7 +91,6 @@ def compare_with_reference(zone, near, number):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("part", range(PARTS))
 def test_window_follows_wall_clock_around_offset_changes(part):
     checked = 0
@@ -109,7 +108,6 @@ def test_window_follows_wall_clock_around_offset_changes(part):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("shift", UNUSUAL_SHIFTS, ids=lambda shift: shift.zone)
 def test_window_follows_wall_clock_around_unusual_offset_changes(shift):
     assert [found.at for found in zone_transitions(shift.zone, shift.at - DAY, shift.at + DAY)] == [shift.at]

@@ -368,7 +368,6 @@ SPECS_BLOCKING_CREATION = {
 }
 
 
-@pytest.mark.requirement("SCHEDULE-40")
 @pytest.mark.parametrize("case", SPECS_BLOCKING_CREATION)
 def test_invalid_machine_spec_blocks_creation_but_schedule_still_parses(case):
     machine_spec, field, value, fix = SPECS_BLOCKING_CREATION[case]
@@ -400,7 +399,6 @@ def test_slot_schedule_needs_no_cluster_api_fields():
     assert validate_spec(slot_spec, "office") == []
 
 
-@pytest.mark.requirement("SCHEDULE-41")
 def test_name_longer_than_label_value_is_rejected():
     assert validate_spec(spec(), "a" * 63) == []
     (fault,) = validate_spec(spec(), "a" * 64)

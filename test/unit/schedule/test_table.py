@@ -3,8 +3,6 @@
 from dataclasses import fields, replace
 from itertools import product
 
-import pytest
-
 from homelab_api.fivespot.v1beta1 import MachinePhase
 from homelab_autoscaler.schedule.table import SCHEDULE_RULES, ScheduleAction, ScheduleInput, match_schedule_rule
 
@@ -33,21 +31,18 @@ def actions_where(predicate):
     return {match_schedule_rule(inputs).action for inputs in WITHOUT_RECLAIM_REQUEST if predicate(inputs)}
 
 
-@pytest.mark.requirement("RECLAIM-22")
 def test_reclaim_request_takes_precedence_over_all_other_inputs():
     assert {match_schedule_rule(inputs).action for inputs in POSSIBLE_INPUTS if inputs.reclaim_requested} == {
         ScheduleAction.RECLAIM
     }
 
 
-@pytest.mark.requirement("SCHEDULE-7", "CHANGE-2")
 def test_every_input_combination_matches_a_rule():
     assert len(ALL_INPUTS) == 2 ** len(INPUT_NAMES)
     for inputs in ALL_INPUTS:
         assert match_schedule_rule(inputs) in SCHEDULE_RULES
 
 
-@pytest.mark.requirement("SCHEDULE-7", "CHANGE-2")
 def test_every_rule_is_reachable():
     assert {match_schedule_rule(inputs).number for inputs in POSSIBLE_INPUTS} == {
         entry.number for entry in SCHEDULE_RULES
@@ -80,7 +75,6 @@ def test_running_machine_is_kept_during_open_window():
     ) == {ScheduleAction.MAINTAIN}
 
 
-@pytest.mark.requirement("SCHEDULE-12")
 def test_invalid_schedule_changes_nothing_unless_user_intervenes():
     unreadable = actions_where(
         lambda inputs: inputs.unreadable and inputs.enabled and not inputs.deleting and not inputs.kill_switch

@@ -18,12 +18,10 @@ def no_settings_in_the_environment(monkeypatch):
         monkeypatch.delenv(f"HOMELAB_AUTOSCALER_{name.upper()}", raising=False)
 
 
-@pytest.mark.requirement("CLAIM-109", "STATE-78")
 def test_default_boot_budget_is_730_seconds():
     assert Settings().boot_budget == timedelta(minutes=12, seconds=10).total_seconds()
 
 
-@pytest.mark.requirement("CLAIM-110", "STATE-80")
 @pytest.mark.parametrize(
     ("max_node_provision_time", "timeout_seconds", "window"),
     [
@@ -42,7 +40,6 @@ def test_boot_window_is_max_of_budget_and_provision_time_plus_job_excess(
     assert Settings().boot_window(max_node_provision_time, timeout_seconds) == window
 
 
-@pytest.mark.requirement("CLAIM-85", "STATE-57")
 def test_stuck_threshold_is_boot_window_plus_lock_timeout():
     settings = Settings()
     assert settings.stuck_threshold() == 1030.0
@@ -50,14 +47,12 @@ def test_stuck_threshold_is_boot_window_plus_lock_timeout():
     assert Settings(min_stuck_time=5000).stuck_threshold() == 5000.0
 
 
-@pytest.mark.requirement("CLAIM-111")
 def test_slot_timeout_can_only_lengthen_job_timeout():
     assert Settings().effective_job_timeout(None) == 300.0
     assert Settings().effective_job_timeout(100) == 300.0
     assert Settings().effective_job_timeout(450) == 450.0
 
 
-@pytest.mark.requirement("CLAIM-126")
 def test_scaling_divides_durations_and_keeps_counts_and_fractions():
     plain, fast = Settings(), Settings().scaled(10)
     kept = {
@@ -130,7 +125,6 @@ def test_surplus_is_provision_time_beyond_boot_budget():
     assert settings.extra_provision_time(timedelta(minutes=25)) == 25 * 60 - settings.boot_budget
 
 
-@pytest.mark.requirement("CHANGE-5")
 def test_every_setting_is_used():
     """A setting that no code reads would be a flag without effect."""
     texts = [path.read_text() for path in Path(homelab_autoscaler.__file__).parent.rglob("*.py")]

@@ -43,7 +43,6 @@ def test_valid_values_are_parsed():
     assert annotation_values.read_count("17") == annotation_values.read_count(17) == 17
 
 
-@pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", CORRUPT_SHUTDOWN_RECORDS, ids=lambda text: text[:24])
 def test_corrupt_shutdown_record_reads_as_empty_and_stays_usable(make, settings, text):
     slot = make.slot(metadata={"annotations": {ShutdownRecord.annotation: text}})
@@ -58,7 +57,6 @@ def test_corrupt_shutdown_record_reads_as_empty_and_stays_usable(make, settings,
     assert ShutdownRecord.read(again).recent_shutdown_times == (now,)
 
 
-@pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", [*(value for value in INVALID_VALUES if isinstance(value, str)), *INVALID_TIMES])
 @pytest.mark.parametrize("key", [names.ANNOTATION_LOCK_TIMESTAMP, names.ANNOTATION_LOCK_TIMEOUT])
 def test_corrupt_lock_has_bounded_expiry(make, key, text):

@@ -44,7 +44,6 @@ def test_freeze_round_trips_through_annotation(make, make_pool):
     assert Freeze.read(make_pool(freeze.serialize())) == freeze
 
 
-@pytest.mark.requirement("FREEZE-10")
 def test_freeze_ends_exactly_at_its_end_time(make, make_frozen_pool):
     group = make_frozen_pool(0, 60)
     assert find_active_freeze(group, make.at(59.9)).message == "pool rack is frozen until 2026-03-04T09:39:15Z: router"
@@ -77,7 +76,6 @@ def test_dry_run_freezes_every_pool(make, make_pool):
     assert find_active_freeze(None, make.at(0), dry_run=True).cause is FreezeCause.DRY_RUN
 
 
-@pytest.mark.requirement("FREEZE-1")
 @pytest.mark.parametrize("operation", [Operation.START_NODE, Operation.SHUTDOWN_NODE])
 def test_uncached_check_rejects_every_job_in_frozen_pool(make, make_frozen_pool, operation):
     is_startup = operation is Operation.START_NODE
@@ -105,7 +103,6 @@ def timeout_start(make, since, claim, group, at):
     return pause.timeout_start(make.snapshot(*filter(None, [claim]), group=group, at=at), make.at(since))
 
 
-@pytest.mark.requirement("FREEZE-4")
 def test_deadline_resumes_with_remaining_time_after_freeze(make, make_frozen_pool):
     """A deadline at 600 has 500 s left when the freeze starts at 100, so it moves to 1000 + 500."""
     found = deadline_pause(make, pending_claim(make, 600), make_frozen_pool(100, 1000), 130)

@@ -108,7 +108,6 @@ def seconds_until_free(make, annotations, lease=None):
     return seconds
 
 
-@pytest.mark.requirement("CLAIM-170", "STATE-104")
 @pytest.mark.parametrize(
     ("owner", "lease", "ours"),
     [
@@ -154,7 +153,6 @@ def test_lock_is_not_acquired_without_leader_election(make):
     assert seconds_until_free(make, lock_annotations(make, owner="you/0"), no_lease) == 300
 
 
-@pytest.mark.requirement("CLAIM-170")
 @pytest.mark.parametrize(
     ("taken", "timeout", "seconds"),
     [
@@ -197,13 +195,11 @@ MALFORMED_LOCKS = {
 }
 
 
-@pytest.mark.requirement("STATE-112")
 @pytest.mark.parametrize("broken", MALFORMED_LOCKS.values(), ids=MALFORMED_LOCKS)
 def test_malformed_lock_expires_one_window_after_first_seen(make, broken):
     assert seconds_until_free(make, lock_annotations(make, **broken)) == WINDOW
 
 
-@pytest.mark.requirement("STATE-112")
 @pytest.mark.parametrize("broken", MALFORMED_LOCKS.values(), ids=MALFORMED_LOCKS)
 def test_restart_does_not_extend_malformed_lock(make, broken):
     slots, locks, clock = set_up_locks(make, lock_annotations(make, **broken))

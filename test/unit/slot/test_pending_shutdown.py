@@ -25,7 +25,6 @@ def test_uncommitted_claim_needs_no_shutdown(make):
     assert not needs_shutdown(make.claim(phase="pending"), [], appears_off=False)
 
 
-@pytest.mark.requirement("CLAIM-57")
 def test_committed_startup_needs_shutdown_even_if_node_never_registered(make):
     assert needs_shutdown(
         make.claim(phase="booting", committed=True, startedAt=make.at(-30).isoformat()), [], appears_off=True
@@ -37,14 +36,12 @@ def test_successful_shutdown_job_clears_pending_shutdown(make):
     assert not needs_shutdown(claim, [make.job("shutdown", "Complete")], appears_off=False)
 
 
-@pytest.mark.requirement("CLAIM-58")
 def test_failed_or_running_shutdown_job_keeps_pending_shutdown(make):
     claim = make.claim(phase="failed", reason="DeadlineExceeded", committed=True)
     jobs = [make.job("shutdown", "Failed"), make.job("shutdown", name="b"), make.job("startup", "Complete")]
     assert needs_shutdown(claim, jobs, appears_off=False)
 
 
-@pytest.mark.requirement("CLAIM-58")
 def test_shutdown_job_of_other_owner_counts_only_if_created_after_startup(make):
     """Only a Job created after the startup counts. A Job from the same second does not."""
     claim = make.claim(phase="failed", reason="DeadlineExceeded", committed=True, startedAt=make.at(0).isoformat())
@@ -55,14 +52,12 @@ def test_shutdown_job_of_other_owner_counts_only_if_created_after_startup(make):
     assert not needs_shutdown(claim, [after], appears_off=False)
 
 
-@pytest.mark.requirement("CLAIM-59")
 def test_ready_claim_needs_no_shutdown_after_heartbeat_stops(make):
     ready = make.claim(phase="ready", committed=True, deleting=True)
     assert not needs_shutdown(ready, [], appears_off=True)
     assert needs_shutdown(ready, [], appears_off=False)
 
 
-@pytest.mark.requirement("CLAIM-59")
 def test_machine_gone_claim_needs_no_shutdown_without_heartbeat(make):
     gone = make.claim(phase="failed", reason="MachineGone", committed=True)
     assert not needs_shutdown(gone, [], appears_off=True)

@@ -102,7 +102,6 @@ def test_unreadable_record_is_reported_only_on_its_kind(make, record_type, text)
     assert message.count(record_type.annotation) == 1
 
 
-@pytest.mark.requirement("CHANGE-17")
 def test_every_record_class_is_found():
     """A class outside the package `slot`, or with the key of another, would be missing from the admission policy."""
     sources = (path.read_text() for path in Path(homelab_autoscaler.__file__).parent.rglob("*.py"))

@@ -17,7 +17,6 @@ def record(labels=(), taints=(), annotations=()):
     )
 
 
-@pytest.mark.requirement("NODEMETA-6")
 def test_keys_that_other_components_manage_are_left_out():
     managed = record(
         labels=["kubernetes.io/hostname", "beta.kubernetes.io/arch", names.LABEL_GROUP, names.LABEL_RECLAIM_AGENT],
@@ -39,7 +38,6 @@ def test_keys_that_other_components_manage_are_left_out():
     assert managed.sanitized().metadata_keys == []
 
 
-@pytest.mark.requirement("NODEMETA-1")
 def test_keys_that_users_set_are_kept():
     own = record(
         labels=["notk3s.io/x", "topology.kubernetes.io/zone"],
@@ -49,7 +47,6 @@ def test_keys_that_users_set_are_kept():
     assert own.sanitized().metadata_keys == own.metadata_keys
 
 
-@pytest.mark.requirement("NODEMETA-7")
 @pytest.mark.parametrize("kind", ["labels", "taints", "annotations"])
 def test_record_of_huge_node_fits_and_counts_what_it_dropped(kind):
     keys = [f"{'d' * 250}/{'n' * 55}{number}" for number in range(200)]

@@ -21,7 +21,6 @@ def test_record_round_trips_through_annotation(make):
     assert ShutdownRecord.read(slot) == record
 
 
-@pytest.mark.requirement("CLAIM-141", "STATE-142")
 def test_seventh_shutdown_within_an_hour_waits_thirty_minutes(make):
     record = ShutdownRecord()
     for minute in range(6):
@@ -62,14 +61,12 @@ def test_drain_timeout_is_cleared_when_its_drain_ends(make, end_drain):
     assert end_drain(record, make.now).drain_timeout is None
 
 
-@pytest.mark.requirement("CLAIM-137", "STATE-94")
 def test_attempts_restart_after_three_tries_and_thirty_minute_pause(make):
     assert [next_attempt_or_retry_at(n, make.now, make.now, SETTINGS) for n in (0, 1, 2)] == [1, 2, 3]
     assert next_attempt_or_retry_at(3, make.now, make.at(1), SETTINGS) == make.at(1800)
     assert next_attempt_or_retry_at(3, make.now, make.at(1800), SETTINGS) == 1
 
 
-@pytest.mark.requirement("CLAIM-139")
 def test_clearing_last_attempt_time_allows_immediate_retry(make):
     assert next_attempt_or_retry_at(0, None, make.now, SETTINGS) == 1
     assert next_attempt_or_retry_at(3, None, make.now, SETTINGS) == 1

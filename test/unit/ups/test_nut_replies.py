@@ -85,7 +85,6 @@ def test_address_matches_regardless_of_case_and_default_port():
     assert find("[fd00::5]:3493") == NutUps("fd00::5", 3493, "rack")
 
 
-@pytest.mark.requirement("SEC-801")
 @pytest.mark.parametrize(
     ("address", "secret", "fix"),
     [
@@ -102,7 +101,6 @@ def test_unlisted_address_or_secret_is_rejected_with_the_helm_value(address, sec
     assert f"{fix} to the Helm value ups.servers" in failure.message
 
 
-@pytest.mark.requirement("SEC-801")
 @pytest.mark.parametrize("name", ["rack\n", "rack ups.status\nFSD rack", 'a"', ""])
 def test_stored_name_cannot_add_a_request(name):
     assert find("ups.lan", name).message.startswith("spec.ups.nut.name: ")

@@ -107,7 +107,6 @@ TIMELINES = {
 }
 
 
-@pytest.mark.requirement("UPS-1", "UPS-8")
 @pytest.mark.parametrize("name", TIMELINES)
 def test_state_follows_readings(name):
     group = new_group()
@@ -117,7 +116,6 @@ def test_state_follows_readings(name):
         assert apply(group, seconds, result) == group, "the same reading causes no second write"
 
 
-@pytest.mark.requirement("UPS-8")
 def test_resume_annotation_ends_only_the_loss_of_contact_that_it_names():
     group = apply(new_group(), 0, LOW_BATTERY)
     assert resume_annotation(group) is None

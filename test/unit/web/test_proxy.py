@@ -12,7 +12,6 @@ from homelab_autoscaler.web.auth.proxy import SECRET_HEADER, ProxyAuth, ProxyOpt
 from homelab_autoscaler.web.auth.tokens import ClusterAccess
 
 
-@pytest.mark.requirement("SEC-214")
 def test_empty_prefix_keeps_names_but_rejects_reserved_ones(tmp_path):
     (secret := tmp_path / "secret").write_text("s" * 32)
     cluster = ClusterAccess(None, FakeClock(), Settings(), "operator")

@@ -39,7 +39,6 @@ def causes(decision):
     return {cause.path: cause.message for cause in decision.causes}
 
 
-@pytest.mark.requirement("STATE-143")
 def test_second_active_claim_is_denied_with_the_command_that_shows_the_first(make):
     decision = claim_admission(make, make.claim("worker-01-7f4b9c", phase="booting"))(review(make.claim("second")))
     assert not decision.allowed
@@ -49,7 +48,6 @@ def test_second_active_claim_is_denied_with_the_command_that_shows_the_first(mak
     )
 
 
-@pytest.mark.requirement("HANDOVER-3", "HANDOVER-4")
 @pytest.mark.parametrize(("reason", "allowed"), [("Expired", True), ("DeletedByHand", False), ("KillSwitch", False)])
 def test_claim_for_draining_machine_is_allowed_unless_power_off_was_demanded(make, reason, allowed):
     released = make.claim("old", phase="ready", committed=True, deleting=True)
@@ -57,13 +55,11 @@ def test_claim_for_draining_machine_is_allowed_unless_power_off_was_demanded(mak
     assert claim_admission(make, released)(review(make.claim("next"))).allowed is allowed
 
 
-@pytest.mark.requirement("CLAIM-28")
 def test_claim_is_allowed_after_previous_claim_ended(make):
     ended = make.claim("old", phase="failed", reason="DeadlineExceeded", committed=True)
     assert claim_admission(make, ended)(review(make.claim("next"))).allowed
 
 
-@pytest.mark.requirement("CLAIM-29", "STATE-144")
 @pytest.mark.parametrize(("operation", "subresource"), [("DELETE", ""), ("UPDATE", "status"), ("UPDATE", "")])
 def test_claim_updates_and_deletes_are_always_allowed(make, operation, subresource):
     admission = claim_admission(make, make.claim("other", phase="ready"), slot=False)
@@ -72,7 +68,6 @@ def test_claim_updates_and_deletes_are_always_allowed(make, operation, subresour
     assert admission(review(new, operation, old, subresource=subresource)).allowed
 
 
-@pytest.mark.requirement("UPS-4", "SEC-804")
 @pytest.mark.parametrize(
     ("predecessor", "expires_in", "allowed"), [("shed", -1, True), ("shed", 60, False), ("other", -1, False)]
 )
@@ -97,7 +92,6 @@ def test_claim_for_missing_slot_is_denied(make):
     }
 
 
-@pytest.mark.requirement("CLAIM-243")
 @pytest.mark.parametrize(("requested_by", "warns"), [("alex", True), (None, True), ("cluster-autoscaler", False)])
 def test_user_is_warned_that_increase_size_allows_a_scale_down(make, requested_by, warns):
     decision = claim_admission(make)(review(make.claim(spec={"requestedBy": requested_by})))
@@ -105,7 +99,6 @@ def test_user_is_warned_that_increase_size_allows_a_scale_down(make, requested_b
     assert (SCALE_DOWN_WARNING in decision.warnings) is warns
 
 
-@pytest.mark.requirement("CLAIM-241", "CLAIM-242")
 def test_claim_for_scale_down_or_other_namespace_is_denied(make):
     claim = make.claim(call="DeleteNodes", spec={"slotRef": {"name": "worker-01", "namespace": "other", "uid": "old"}})
     found = causes(claim_admission(make)(review(claim)))
@@ -121,7 +114,6 @@ def test_unreadable_node_name_can_be_corrected_while_a_claim_is_active(make):
     assert slot_admission(make, claims=[make.claim(phase="ready")])(request).allowed
 
 
-@pytest.mark.requirement("CLAIM-120")
 def test_claim_without_deadline_is_allowed_with_warning(make):
     assert list(claim_admission(make)(review(make.claim(call="Manual"))).warnings) == [NO_DEADLINE_WARNING]
     with_deadline = make.claim(call="Manual", spec={"deadlineAt": "2026-03-04T09:50:25Z"})
@@ -154,7 +146,6 @@ def slot_admission(make, slots=(), claims=(), policy=None, *, group=True):
     )
 
 
-@pytest.mark.requirement("CLAIM-216")
 def test_second_slot_for_same_node_is_denied(make):
     other = make.slot("worker-02", spec={"kubernetesNodeName": "node-worker-01"})
     decision = slot_admission(make, slots=[other])(review(make.slot()))
@@ -164,7 +155,6 @@ def test_second_slot_for_same_node_is_denied(make):
     )
 
 
-@pytest.mark.requirement("CLAIM-216")
 def test_node_name_is_immutable_while_claim_is_active(make):
     renamed = make.slot(spec={"kubernetesNodeName": "node-new"})
     live = slot_admission(make, claims=[make.claim(phase="ready")])(review(renamed, "UPDATE", make.slot()))
@@ -173,7 +163,6 @@ def test_node_name_is_immutable_while_claim_is_active(make):
     assert ended.allowed
 
 
-@pytest.mark.requirement("SEC-404")
 @pytest.mark.parametrize(("patterns", "allowed"), [(("rack-*", "node-worker-0?"), True), (("worker-*",), False)])
 def test_node_name_must_match_an_allowed_pattern(make, patterns, allowed):
     lookups = (lambda ns, n: None, lambda node: (), lambda ns, n: ())
@@ -181,7 +170,6 @@ def test_node_name_must_match_an_allowed_pattern(make, patterns, allowed):
     assert admission(review(make.slot())).allowed == allowed
 
 
-@pytest.mark.requirement("RECLAIM-35")
 def test_node_name_is_immutable_while_machine_is_reclaimed(make):
     admission = SlotValidator(lambda ns, n: None, lambda node: (), lambda ns, n: (), PodPolicy(), lambda ns, n: True)
     renamed = make.slot(spec={"kubernetesNodeName": "another"})
@@ -216,7 +204,6 @@ POLICY = PodPolicy(
 )
 
 
-@pytest.mark.requirement("CLAIM-224")
 @pytest.mark.parametrize(
     ("pod", "path", "text"),
     [
@@ -304,7 +291,6 @@ def test_pool_cannot_add_readiness_taint_that_slot_applies(make):
     assert admission(review(gated_pool, "UPDATE", gated_pool)).allowed
 
 
-@pytest.mark.requirement("MAINT-3")
 def test_pool_with_invalid_maintenance_time_zone_is_rejected_unless_it_was_stored(make):
     admission, pool = GroupValidator(lambda ns, n: []), make.group(maintenance={"timezone": "Berlin"})
     result = causes(admission(review(pool)))["spec.maintenance.timezone"]
@@ -344,14 +330,12 @@ def test_pool_without_capacity_gives_warning(make):
     assert not admission(review(make.group(template={"capacity": {"cpu": "4", "memory": "8Gi"}}))).warnings
 
 
-@pytest.mark.requirement("RECLAIM-47")
 def test_reclaim_pod_spec_warns_that_startup_must_rejoin_cluster(make):
     slot = make.slot(spec={"reclaimPodSpec": {"image": "local"}})
     (result,) = slot_admission(make)(review(slot)).warnings
     assert "rejoins a running machine" in result
 
 
-@pytest.mark.requirement("RECLAIM-3")
 def test_slot_kill_patterns_are_validated_like_schedule_patterns(make):
     slot = make.slot(spec={"killIfCommands": ["steam ", "sh"]})
     result = slot_admission(make)(review(slot))
@@ -375,7 +359,6 @@ def review_outside_window(make, closed, **metadata):
     return admission(review(make.claim(call="Manual", spec={"deadlineAt": "2026-03-04T12:00:00Z"}, **metadata)))
 
 
-@pytest.mark.requirement("SCHEDULE-21")
 def test_claim_outside_schedule_window_is_denied_unless_annotated(make):
     closed = ClosedSchedule(
         'schedule "office" is outside its window; the next window opens 2026-03-05T09:00:00+01:00', make.at(3600)
@@ -392,7 +375,6 @@ def test_claim_outside_schedule_window_is_denied_unless_annotated(make):
     assert not review_outside_window(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "yes"}).allowed
 
 
-@pytest.mark.requirement("SCHEDULE-11")
 def test_annotation_does_not_override_kill_switch(make):
     killed = ClosedSchedule('the kill switch of schedule "office" is on', None, kill_switch=True)
     decision = review_outside_window(make, killed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})

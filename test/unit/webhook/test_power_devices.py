@@ -9,8 +9,6 @@ from homelab_autoscaler.slot.device_conflicts import index_by_device
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.webhook.slots import SlotValidator
 
-pytestmark = pytest.mark.requirement("FAULT-145")
-
 
 def step(driver, **defaults):
     return lambda **settings: {driver: defaults | settings}

@@ -45,7 +45,6 @@ def review(make, body, old=None, *, others=(), slot=True, subresource=""):
     )
 
 
-@pytest.mark.requirement("SCHEDULE-29")
 @pytest.mark.parametrize(
     ("spec", "field", "value", "fix"),
     [
@@ -103,7 +102,6 @@ def test_invalid_spec_is_denied_with_field_value_and_fix(make, spec, field, valu
     assert fix in cause.message
 
 
-@pytest.mark.requirement("SCHEDULE-40")
 def test_all_errors_are_reported_together(make):
     decision = review(make, machine({**spec_with_schedule(timezone="x", daysOfWeek=["y"]), "nodeDrainTimeout": "z"}))
     assert [cause.path for cause in decision.causes] == [
@@ -119,7 +117,6 @@ def test_valid_spec_is_allowed_without_warnings(make, spec):
     assert (decision.allowed, decision.warnings) == (True, ())
 
 
-@pytest.mark.requirement("SCHEDULE-29")
 def test_update_is_denied_only_for_new_errors(make):
     stored = machine(spec_with_schedule(timezone="berlin"))
     off = machine({**spec_with_schedule(timezone="berlin", enabled=False), "killSwitch": True})
@@ -137,7 +134,6 @@ def test_existing_error_at_new_list_index_is_not_new(make):
     assert [cause.path for cause in twice.causes] == ["spec.schedule.daysOfWeek[1]"]
 
 
-@pytest.mark.requirement("SCHEDULE-42")
 def test_deleting_object_and_status_writes_skip_validation(make):
     wrong, deleting = (
         machine(spec_with_schedule(timezone="x")),

@@ -66,7 +66,6 @@ def judges(manager, namespace=None):
     return build_handlers(manager, PodPolicy(), namespace)
 
 
-@pytest.mark.requirement("CHANGE-13")
 def test_webhook_configuration_lists_every_handler_path():
     shipped = Path(__file__).parents[3] / "config" / "webhook"
     documents = [entry for path in shipped.glob("*.yaml") for entry in yaml.safe_load_all(path.read_text())]
@@ -112,7 +111,6 @@ def test_slot_missing_only_from_cache_does_not_cause_denial(make):
     assert judges(EmptyCacheManager(held=[slot]))[PATH_CLAIMS](create_request(claim.to_json())).allowed
 
 
-@pytest.mark.requirement("UPS-4")
 @pytest.mark.parametrize(("state", "allowed"), [("OnBattery", True), ("Shedding", False), ("Recovering", False)])
 def test_claim_is_denied_while_its_pool_is_shed(make, state, allowed):
     slot, ups = make.slot(), {"nut": {"address": "ups.lan", "name": "rack"}}

@@ -57,7 +57,6 @@ def test_explain_outside_schedule_window_shows_next_opening_and_override(make, s
     assert [action.command for action in explain(None).actions] == ["homelab-autoscaler claim worker-01"]
 
 
-@pytest.mark.requirement("FIELD-1")
 @pytest.mark.parametrize("tries_left", [0, 1, 2])
 def test_explain_shows_cooldown_only_after_last_attempt_failed(make, settings, tries_left):
     last = {"name": "a", "uid": "a", "phase": "failed", "attempt": settings.max_attempts - tries_left}
@@ -68,7 +67,6 @@ def test_explain_shows_cooldown_only_after_last_attempt_failed(make, settings, t
     assert deadline_lines(make.snapshot(slot=slot), settings) == ([] if tries_left else cooldown)
 
 
-@pytest.mark.requirement("FIELD-12")
 def test_explain_includes_date_for_deadline_on_another_day(make, settings):
     claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": "2099-01-01T00:00:00Z"})
     (line,) = deadline_lines(make.snapshot(claim, node=make.node()), settings)

@@ -32,7 +32,6 @@ def make_pool(make):
     return build
 
 
-@pytest.mark.requirement("FREEZE-11")
 def test_status_and_explain_show_freeze_end_and_reason(make, settings, make_pool):
     frozen = make_pool(until=60)
     [line] = [

@@ -145,7 +145,6 @@ spec: {nodeReadinessTaints: %s}
 """
 
 
-@pytest.mark.requirement("CLAIM-228")
 def test_startup_taints_prints_one_flag_per_distinct_key(tmp_path):
     taints = "[{key: b.example/cold, effect: NoSchedule}, {key: a.example/net, effect: NoExecute}]"
     (tmp_path / "one.yaml").write_text(GROUP_TEMPLATE % ("one", taints))

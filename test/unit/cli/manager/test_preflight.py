@@ -73,7 +73,6 @@ def test_preflight_error_names_the_api_server(server, status, message):
     assert server.config.host in str(failure.value)
 
 
-@pytest.mark.requirement("FIELD-9")
 @pytest.mark.parametrize(("last", "error"), [(200, "far enough"), (403, "denied the request"), ("stop", "")])
 def test_in_cluster_manager_retries_unavailable_api_server_and_logs_each_attempt(server, monkeypatch, last, error):
     server.status, next_statuses = None, [503, 429, last]

@@ -35,7 +35,6 @@ def volumes(*secrets):
     return [{"name": f"v{i}", "mountPath": f"/{i}", "secretName": name} for i, name in enumerate(secrets)]
 
 
-@pytest.mark.requirement("CLAIM-224")
 def test_default_policy_forbids_manager_service_account_and_secrets(make):
     policy = WebhookFlags().pod_policy("homelab-autoscaler", GRPC)
     slot = slot_with_startup_pod(

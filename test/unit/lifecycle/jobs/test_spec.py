@@ -34,7 +34,6 @@ def build_startup_job(make, claim=None):
     return build_job("j", "startup", make.slot(), claim, PowerCommand(POD), JobOptions(), ["node-worker-02"])
 
 
-@pytest.mark.requirement("CLAIM-151")
 def test_job_starts_suspended_runs_once_and_has_deadline(make):
     spec = build_startup_job(make, make.claim())["spec"]
     assert spec["suspend"] is True
@@ -46,7 +45,6 @@ def test_job_starts_suspended_runs_once_and_has_deadline(make):
     assert pod["terminationGracePeriodSeconds"] == 1
 
 
-@pytest.mark.requirement("FIELD-8")
 def test_memory_request_equals_limit_unless_slot_sets_resources(make):
     def resources(command):
         job = build_job("j", "startup", make.slot(), None, command, JobOptions(), [])
@@ -59,7 +57,6 @@ def test_memory_request_equals_limit_unless_slot_sets_resources(make):
     assert resources(PowerCommand(POD.model_copy(update={"resources": own}))) == own
 
 
-@pytest.mark.requirement("CLAIM-224", "FAULT-124", "SEC-2")
 def test_pod_is_restricted_and_has_no_token(make):
     pod = build_startup_job(make)["spec"]["template"]["spec"]
     assert pod["automountServiceAccountToken"] is False
@@ -71,7 +68,6 @@ def test_pod_is_restricted_and_has_no_token(make):
     assert not {"hostNetwork", "hostPID", "hostIPC"} & set(pod)
 
 
-@pytest.mark.requirement("FAULT-124")
 def test_env_contains_only_slot_variables_and_job_context(make, monkeypatch):
     for name in ("HTTPS_PROXY", "NO_PROXY", "KUBECONFIG"):
         monkeypatch.setenv(name, "the manager's")
@@ -90,7 +86,6 @@ def test_env_contains_only_slot_variables_and_job_context(make, monkeypatch):
     assert pod["enableServiceLinks"] is False
 
 
-@pytest.mark.requirement("CLAIM-217")
 def test_pod_avoids_pool_nodes_and_is_not_safe_to_evict(make):
     template = build_startup_job(make)["spec"]["template"]
     assert node_exclusions(template) == (
@@ -119,7 +114,6 @@ def test_excluded_nodes_start_with_own_node_and_are_sorted_and_capped(make):
     assert excluded == ["node-worker-01", *others[:255]]
 
 
-@pytest.mark.requirement("FIELD-119")
 def test_invalid_node_names_are_left_out_of_affinity(make):
     long = ".".join(["n" * 60] * 4)
     others = ["node-worker-02", "Upper", "with space", "n" * 254, "", "-a", long]
@@ -129,7 +123,6 @@ def test_invalid_node_names_are_left_out_of_affinity(make):
     assert excluded == ["node-worker-01", long, "node-worker-02"]
 
 
-@pytest.mark.requirement("CLAIM-150", "STATE-153")
 def test_job_is_controlled_by_claim_and_also_owned_by_slot(make):
     owners = build_startup_job(make, make.claim())["metadata"]["ownerReferences"]
     assert [(owner["kind"], owner.get("controller")) for owner in owners] == [("NodeClaim", True), ("Node", None)]
@@ -137,7 +130,6 @@ def test_job_is_controlled_by_claim_and_also_owned_by_slot(make):
     assert [(owner["kind"], owner.get("controller")) for owner in owners_without_claim] == [("Node", True)]
 
 
-@pytest.mark.requirement("FAULT-129")
 def test_secrets_are_mounted_and_context_variables_cannot_be_overridden(make):
     pod = build_startup_job(make, make.claim())["spec"]["template"]["spec"]
     assert pod["volumes"] == [{"name": "bmc", "secret": {"secretName": "bmc-01"}}]
@@ -146,7 +138,6 @@ def test_secrets_are_mounted_and_context_variables_cannot_be_overridden(make):
     assert env["MAC"] == "aa:bb"
 
 
-@pytest.mark.requirement("CLAIM-142", "FAULT-131")
 def test_job_names_are_deterministic_and_fit_in_label(make):
     assert startup_job_name("worker-01-7f4b9c00", "u") == "worker-01-7f4b9c00-startup"
     assert shutdown_job_name(make.slot(), 4) == "worker-01-shutdown-4"
@@ -163,7 +154,6 @@ def build_pod_spec(make, options=None, **fields):
     return job["spec"]["template"]["spec"]
 
 
-@pytest.mark.requirement("FIELD-191")
 def test_token_is_mounted_only_for_allowed_service_accounts(make):
     allow_power_accounts = JobOptions(token_accounts=("power-*",))
     for options, account in ((None, "power-1"), (allow_power_accounts, "other"), (allow_power_accounts, None)):
@@ -193,7 +183,6 @@ def test_token_is_mounted_only_for_allowed_service_accounts(make):
         ({"serviceAccount": "power"}, False),
     ],
 )
-@pytest.mark.requirement("SEC-709")
 def test_failed_script_reports_its_log_only_if_it_has_no_credentials(make, pod_fields, reports_log):
     (container,) = build_pod_spec(make, JobOptions(token_accounts=("*",)), **pod_fields)["containers"]
     assert (container.get("terminationMessagePolicy") == "FallbackToLogsOnError") == reports_log

@@ -37,19 +37,16 @@ def heartbeat(leases, clock):
     return HeartbeatTracker(leases, clock, 40)
 
 
-@pytest.mark.requirement("CLAIM-180")
 def test_node_status_unknown_counts_as_stopped_without_reading_lease(make, heartbeat, leases):
     assert heartbeat.read(make.node("Unknown", "NodeStatusUnknown")) is Heartbeat.STOPPED
     assert leases.reads == 0
 
 
-@pytest.mark.requirement("CLAIM-180")
 @pytest.mark.parametrize(("status", "reason"), [("False", "KubeletNotReady"), ("Unknown", "NodeStatusNeverUpdated")])
 def test_not_ready_node_does_not_count_as_stopped(make, heartbeat, status, reason):
     assert heartbeat.read(make.node(status, reason)) is Heartbeat.UNKNOWN
 
 
-@pytest.mark.requirement("CLAIM-180")
 def test_heartbeat_stops_after_forty_seconds_of_unchanged_lease(make, heartbeat, clock):
     node = make.node("False")
     assert heartbeat.read(node) is Heartbeat.UNKNOWN
@@ -59,7 +56,6 @@ def test_heartbeat_stops_after_forty_seconds_of_unchanged_lease(make, heartbeat,
     assert heartbeat.read(node) is Heartbeat.STOPPED
 
 
-@pytest.mark.requirement("CLAIM-180")
 def test_renewed_lease_counts_as_alive_for_forty_seconds(make, heartbeat, leases, clock):
     node = make.node("False")
     heartbeat.read(node)

@@ -29,7 +29,6 @@ def test_drain_patch_cordons_taints_and_records_cordon_owner(make):
     ]
 
 
-@pytest.mark.requirement("CLAIM-209")
 def test_drain_patch_does_not_adopt_existing_cordon(make):
     patch = drain_patch(make.node(cordoned=True), make.now)
     assert "metadata" not in patch
@@ -42,7 +41,6 @@ def test_drain_patch_is_empty_for_draining_node(make):
     assert drain_patch(node, make.now) == {}
 
 
-@pytest.mark.requirement("CLAIM-209")
 def test_undrain_patch_keeps_foreign_taints_and_cordon(make):
     foreign = {"key": "example.com/maintenance", "effect": "NoSchedule"}
     ours = {"key": names.TAINT_DRAINING, "effect": "NoSchedule"}
@@ -52,7 +50,6 @@ def test_undrain_patch_keeps_foreign_taints_and_cordon(make):
     assert undrain_patch(drained)["spec"] == {"unschedulable": None, "taints": [foreign]}
 
 
-@pytest.mark.requirement("CLAIM-154")
 def test_ready_patch_applies_pool_settings_and_removes_autoscaler_taint(make):
     group = make.group(nodeLabels={"tier": "lab"}, nodeTaints=[{"key": "lab", "effect": "NoSchedule"}])
     slot = make.slot(spec={"taintsToRemove": [{"key": "keep", "effect": "NoExecute"}]})
@@ -75,7 +72,6 @@ def test_ready_patch_applies_pool_settings_and_removes_autoscaler_taint(make):
     ]
 
 
-@pytest.mark.requirement("CLAIM-223")
 @pytest.mark.parametrize(
     ("call", "scheduled", "disabled"),
     [
@@ -119,7 +115,6 @@ def test_ready_patch_is_empty_for_up_to_date_node(make):
     assert ready_patch(make.node(labels=READY_LABELS), make.slot(), make.group(), make.claim()) == {}
 
 
-@pytest.mark.requirement("CLAIM-67")
 def test_ready_patch_keeps_foreign_cordon(make):
     patch = ready_patch(make.node(cordoned=True, labels=READY_LABELS), make.slot(), make.group(), make.claim())
     assert patch == {}

@@ -84,7 +84,6 @@ def test_throttling_is_not_reported_as_pdb(clock):
 FORBIDDEN = ForbiddenError("not for a manager", status=403)
 
 
-@pytest.mark.requirement("FIELD-165")
 @pytest.mark.parametrize(
     ("errors", "terminating", "all_denied"),
     [

@@ -31,7 +31,6 @@ def pool_claims(make, off_at, on=0, deleting=0):
     )
 
 
-@pytest.mark.requirement("CLAIM-219")
 def test_pool_is_suspect_when_three_of_five_fail_within_two_minutes(make):
     found = detect_mass_failure(pool_claims(make, [0, 60, 120], on=2), SETTINGS)
     assert found is not None
@@ -71,7 +70,6 @@ def recovered_claims(make, *times):
     ]
 
 
-@pytest.mark.requirement("CLAIM-221")
 def test_grace_period_starts_when_most_machines_have_recovered(make):
     claims = pool_claims(make, [0, 0]) + recovered_claims(make, 400, 300, 500)
     assert detect_mass_failure(claims, SETTINGS) is None
@@ -115,7 +113,6 @@ def test_claims_fail_at_least_one_interval_apart(make):
         ([0, 0, 0, 0], 4, None),
     ],
 )
-@pytest.mark.requirement("CLAIM-219")
 def test_pool_is_suspect_when_a_majority_fails_within_any_two_minutes(make, off_at, on, since):
     found = detect_mass_failure(pool_claims(make, off_at, on), SETTINGS)
     assert (found and (found.since, found.until)) == (

@@ -11,7 +11,6 @@ def config_map(text):
     return {"data": {CONFIG_KEY: text}}
 
 
-@pytest.mark.requirement("RECLAIM-2")
 @pytest.mark.parametrize(
     ("patterns", "comm", "line", "found"),
     [
@@ -47,7 +46,6 @@ def test_malformed_config_error_names_the_problem(text, message):
         parse_config(text)
 
 
-@pytest.mark.requirement("RECLAIM-4")
 def test_poll_interval_defaults_to_250_ms():
     assert parse_config("").poll_interval == 0.25
 
@@ -68,7 +66,6 @@ def test_malformed_config_is_ignored_and_missing_config_disables_matching():
     assert wanted.update(None).is_empty
 
 
-@pytest.mark.requirement("AGENT-2")
 @pytest.mark.parametrize(
     "text",
     [

@@ -101,7 +101,6 @@ def harness():
     return Harness()
 
 
-@pytest.mark.requirement("RECLAIM-6", "SEC-11")
 def test_request_annotations_contain_reason_and_time(harness):
     harness.annotator.request_reclaim(GAME)
     harness.annotator.step()
@@ -114,7 +113,6 @@ def test_request_annotations_contain_reason_and_time(harness):
     ]
 
 
-@pytest.mark.requirement("RECLAIM-5")
 def test_request_is_logged_with_matching_process(harness, caplog):
     with caplog.at_level("INFO", "agent"):
         harness.annotator.request_reclaim(GAME)
@@ -122,7 +120,6 @@ def test_request_is_logged_with_matching_process(harness, caplog):
     assert [line for line in caplog.messages if "requested a reclaim of this machine" in line and "hl-game" in line]
 
 
-@pytest.mark.requirement("RECLAIM-10")
 def test_request_is_retried_through_one_hour_api_outage(harness):
     harness.server.unreachable = True
     harness.annotator.request_reclaim(GAME)
@@ -135,7 +132,6 @@ def test_request_is_retried_through_one_hour_api_outage(harness):
     assert request[names.ANNOTATION_RECLAIM_REQUESTED_AT] == "2026-03-04T12:00:00.000000Z"
 
 
-@pytest.mark.requirement("RECLAIM-10")
 @pytest.mark.parametrize("years", [-1, 1])
 def test_wrong_wall_clock_affects_only_the_recorded_time(harness, years):
     harness.time.error = timedelta(days=365 * years)
@@ -198,7 +194,6 @@ def test_requests_are_at_least_ten_seconds_apart(harness):
     assert len(harness.server.patches) == 2
 
 
-@pytest.mark.requirement("FIELD-180")
 def test_machine_id_mismatch_blocks_request_and_emits_one_event(harness):
     harness.server.node["status"]["nodeInfo"]["machineID"] = "m2"
     harness.annotator.request_reclaim(GAME)

@@ -121,7 +121,6 @@ def move_to_pod_cgroup(fake_proc):
         group.rmdir()
 
 
-@pytest.mark.requirement("SEC-10")
 def test_process_in_pod_cgroup_is_ignored_unless_match_pods_is_set(start_process, move_to_pod_cgroup):
     game = start_process("/bin/sleep", "600")
     assert ProcessFilter().ignore_reason(game.pid) is None
@@ -130,7 +129,6 @@ def test_process_in_pod_cgroup_is_ignored_unless_match_pods_is_set(start_process
     assert ProcessFilter(proc, match_pods=True).ignore_reason(game.pid) is None
 
 
-@pytest.mark.requirement("SEC-10")
 def test_pod_process_named_kubelet_does_not_disable_a_pattern(fake_proc, watch_with_config, eventually):
     fake_proc.add(70, "kubelet", groups=f"0::/kubepods/{POD}\n", line="kubelet\0/opt/idea/")
     owners = fake_proc.add(71, "java", line="java\0/opt/idea/main.jar")

@@ -43,7 +43,6 @@ def make_program(tmp_path):
     return make
 
 
-@pytest.mark.requirement("FIELD-179")
 def test_new_process_is_matched_by_name(watch_for, start_process, make_program, eventually):
     with watch_for("hl-game") as running:
         assert running.watcher.source == watch_for.source
@@ -51,7 +50,6 @@ def test_new_process_is_matched_by_name(watch_for, start_process, make_program, 
         eventually(lambda: (game.pid, "hl-game") in running.matches)
 
 
-@pytest.mark.requirement("FIELD-179")
 def test_scan_reports_process_started_since_previous_scan(start_process, make_program, eventually):
     """A process that lives for two poll intervals is therefore never missed."""
     table = ProcessTable()
@@ -65,7 +63,6 @@ def test_scan_reports_process_started_since_previous_scan(start_process, make_pr
     assert found[brief.pid] == b"hl-brief"
 
 
-@pytest.mark.requirement("RECLAIM-1")
 def test_already_running_process_is_matched(watch_for, start_process, make_program, eventually):
     game = start_process(make_program("hl-game"), "600")
     with watch_for("hl-game") as running:
@@ -117,7 +114,6 @@ def test_zombie_process_is_ignored(watch_for, start_process, make_program, event
         assert running.matches == []
 
 
-@pytest.mark.requirement("RECLAIM-5")
 def test_watcher_pauses_after_match_until_resumed(watch_for, start_process, make_program, eventually):
     name = f"hl-{os.getpid()}"  # Use a unique name, so that a process of a parallel test cannot match.
     with watch_for(name, pause_on_match=True) as running:

@@ -20,7 +20,6 @@ def kubeconfig(tmp_path):
     return path
 
 
-@pytest.mark.requirement("FIELD-180")
 @pytest.mark.parametrize("text", ["", "\n"])
 def test_agent_exits_when_machine_id_is_empty(tmp_path, kubeconfig, capsys, text):
     (tmp_path / "machine-id").write_text(text)

@@ -75,7 +75,6 @@ def node(name, **metadata):
     return {"metadata": {"name": name, **metadata}}
 
 
-@pytest.mark.requirement("RUNTIME-19")
 def test_added_event_for_a_stored_object_is_delivered_as_an_update(world):
     w = world()
     w.listen()
@@ -90,7 +89,6 @@ def test_added_event_for_a_stored_object_is_delivered_as_an_update(world):
     assert w.events[1].old.metadata.resource_version == "11"
 
 
-@pytest.mark.requirement("RUNTIME-20")
 def test_store_is_updated_before_handlers_are_called(world):
     w = world()
     seen = []
@@ -101,7 +99,6 @@ def test_store_is_updated_before_handlers_are_called(world):
     assert seen[0] is not None
 
 
-@pytest.mark.requirement("RUNTIME-21")
 def test_delete_event_has_the_final_state(world):
     w = world()
     w.listen()
@@ -115,7 +112,6 @@ def test_delete_event_has_the_final_state(world):
     assert w.informer.lister.get("n1") is None
 
 
-@pytest.mark.requirement("RUNTIME-21")
 def test_relist_delivers_a_missed_deletion_before_new_objects(world):
     w = world()
     w.listen()
@@ -138,7 +134,6 @@ def test_relist_delivers_a_missed_deletion_before_new_objects(world):
     assert w.events[2].object.name == "new"
 
 
-@pytest.mark.requirement("RUNTIME-22")
 def test_missed_recreation_is_one_update_with_a_new_uid(world):
     w = world()
     w.listen()
@@ -157,7 +152,6 @@ def test_missed_recreation_is_one_update_with_a_new_uid(world):
     assert (w.events[1].old.uid, w.events[1].new.uid) == ("first", "second")
 
 
-@pytest.mark.requirement("RUNTIME-31")
 def test_relist_of_unchanged_objects_delivers_no_events(world):
     w = world()
     w.listen()
@@ -183,7 +177,6 @@ def test_older_duplicate_event_is_ignored(world):
     assert w.informer.lister.get("n1").metadata.labels == {"v": "2"}
 
 
-@pytest.mark.requirement("RUNTIME-23")
 def test_store_version_follows_events_and_bookmarks(world):
     w = world()
     w.start()
@@ -197,7 +190,6 @@ def test_store_version_follows_events_and_bookmarks(world):
     eventually(lambda: w.informer.store.version == "13")
 
 
-@pytest.mark.requirement("RUNTIME-24")
 def test_transform_is_applied(world):
     def drop_labels(obj):
         return {**obj, "metadata": {k: v for k, v in obj["metadata"].items() if k != "labels"}}
@@ -209,7 +201,6 @@ def test_transform_is_applied(world):
     assert w.informer.lister.get("n1").metadata.labels == {}
 
 
-@pytest.mark.requirement("SEC-103")
 def test_object_with_an_invalid_value_is_cached_as_unreadable(world):
     w = world()
     w.listen()
@@ -220,7 +211,6 @@ def test_object_with_an_invalid_value_is_cached_as_unreadable(world):
     assert (cached.spec.provider_id, cached.metadata.unreadable_field) == ("kept", ("spec.unschedulable", "perhaps"))
 
 
-@pytest.mark.requirement("RUNTIME-29")
 def test_empty_list_counts_as_synced(world):
     w = world()
     registration = w.listen()
@@ -229,7 +219,6 @@ def test_empty_list_counts_as_synced(world):
     assert registration.wait_for_sync(w.stop, 5)
 
 
-@pytest.mark.requirement("RUNTIME-29")
 def test_handler_syncs_only_after_its_initial_events_are_delivered(world):
     w = world()
     unblock = threading.Event()
@@ -249,7 +238,6 @@ def test_handler_syncs_only_after_its_initial_events_are_delivered(world):
     assert registration.wait_for_sync(w.stop, 5)
 
 
-@pytest.mark.requirement("RUNTIME-29")
 def test_wait_for_sync_ends_on_timeout_or_stop(world):
     w = world()
     registration = w.listen()
@@ -269,7 +257,6 @@ def test_wait_for_sync_ends_on_timeout_or_stop(world):
     assert not registration.wait_for_sync(w.stop, 30)
 
 
-@pytest.mark.requirement("RUNTIME-28")
 def test_late_handler_receives_existing_objects_first(world):
     w = world()
     w.source.add(node("n1"))
@@ -282,7 +269,6 @@ def test_late_handler_receives_existing_objects_first(world):
     assert [event.initial for event in events] == [True, False]
 
 
-@pytest.mark.requirement("RUNTIME-26")
 def test_failing_handler_drops_the_event_and_resumes_after_a_second(world):
     w = world()
     received = []
@@ -307,7 +293,6 @@ def test_failing_handler_drops_the_event_and_resumes_after_a_second(world):
     eventually(lambda: received == ["one", "two"])
 
 
-@pytest.mark.requirement("RUNTIME-30")
 def test_handler_removed_during_delivery_receives_no_more_events(world):
     w = world()
     entered, unblock = threading.Event(), threading.Event()
@@ -332,7 +317,6 @@ def test_handler_removed_during_delivery_receives_no_more_events(world):
     assert received == ["n1"]
 
 
-@pytest.mark.requirement("RUNTIME-30")
 def test_removed_handlers_leak_no_registrations_or_threads(world):
     w = world()
     w.start()
@@ -344,7 +328,6 @@ def test_removed_handlers_leak_no_registrations_or_threads(world):
     assert len(w.informer._threads) == 1
 
 
-@pytest.mark.requirement("RUNTIME-27")
 def test_direct_handler_is_called_synchronously_without_a_thread(world):
     w = world()
     registration = w.listen(direct=True)
@@ -362,7 +345,6 @@ def test_direct_handler_is_called_synchronously_without_a_thread(world):
     assert (len(w.events), len(late)) == (2, 3)
 
 
-@pytest.mark.requirement("RUNTIME-27")
 def test_failing_direct_handler_drops_only_that_event(world):
     w = world()
     received = []
@@ -382,7 +364,6 @@ def test_failing_direct_handler_drops_only_that_event(world):
     assert [log["event"] for log in logs if log["log_level"] == "error"] == ["event handler failed, dropping the event"]
 
 
-@pytest.mark.requirement("RUNTIME-30")
 def test_stopped_informer_rejects_handlers_and_restart(world):
     w = world().start()
     w.end()
@@ -397,7 +378,6 @@ class NoResyncJitter(random.Random):
         return (a + b) / 2
 
 
-@pytest.mark.requirement("RUNTIME-32")
 def test_resync_reaches_only_subscribed_handlers_without_a_list():
     clock = FakeClock()
     source = FakeSource(CoreNode.resource)
@@ -423,7 +403,6 @@ def test_resync_reaches_only_subscribed_handlers_without_a_list():
     thread.join(5)
 
 
-@pytest.mark.requirement("RUNTIME-32")
 def test_resync_skips_objects_with_a_buffered_event(world):
     w = world()
     entered, unblock = threading.Event(), threading.Event()
@@ -448,7 +427,6 @@ def test_resync_skips_objects_with_a_buffered_event(world):
     assert isinstance(received[1], CreateEvent)
 
 
-@pytest.mark.requirement("RUNTIME-32")
 def test_resync_periods_have_ten_percent_jitter():
     clock = FakeClock()
     cache = Cache(None, clock, make_source=lambda kind, namespace: FakeSource(kind.resource), rng=random.Random(3))
@@ -462,7 +440,6 @@ def test_resync_periods_have_ten_percent_jitter():
     assert max(dues) > 1070
 
 
-@pytest.mark.requirement("RUNTIME-32")
 def test_resync_period_is_at_least_one_second(world):
     w = world()
     assert w.listen(resync_period=0.01).resync_period == 1.0
@@ -480,7 +457,6 @@ def names(objects):
     return sorted(obj.name for obj in objects)
 
 
-@pytest.mark.requirement("RUNTIME-33")
 def test_index_follows_updates_and_deletes(world):
     w = world(Pod, indexers={"node": by_node})
     w.source.add(pod("p", "n1"))
@@ -495,7 +471,6 @@ def test_index_follows_updates_and_deletes(world):
     assert w.informer.lister.index_values("node") == []
 
 
-@pytest.mark.requirement("RUNTIME-33")
 def test_index_supports_several_values_per_object(world):
     w = world(indexers={"label": lambda obj: obj.metadata.labels})
     w.source.add(node("a", labels={"x": "", "y": ""}))
@@ -507,7 +482,6 @@ def test_index_supports_several_values_per_object(world):
     assert names(w.informer.lister.by_index("label", "x")) == ["a"]
 
 
-@pytest.mark.requirement("RUNTIME-33")
 def test_index_added_later_includes_existing_objects(world):
     w = world(Pod)
     w.source.add(pod("p", "n1"))
@@ -516,14 +490,12 @@ def test_index_added_later_includes_existing_objects(world):
     assert names(w.informer.lister.by_index("node", "n1")) == ["p"]
 
 
-@pytest.mark.requirement("RUNTIME-33")
 def test_duplicate_index_name_is_rejected(world):
     w = world(Pod, indexers={"node": by_node})
     with pytest.raises(ValueError, match='"node" already exists'):
         w.informer.add_indexers({"node": lambda obj: []})
 
 
-@pytest.mark.requirement("RUNTIME-33")
 def test_unknown_index_raises_and_unknown_value_matches_nothing(world):
     w = world(Pod, indexers={"node": by_node})
     with pytest.raises(KeyError, match="available indexes: node"):
@@ -531,7 +503,6 @@ def test_unknown_index_raises_and_unknown_value_matches_nothing(world):
     assert w.informer.lister.by_index("node", "nowhere") == []
 
 
-@pytest.mark.requirement("RUNTIME-33")
 def test_empty_index_value_matches_nothing(world):
     w = world(Pod, indexers={"node": by_node})
     w.source.add(pod("unscheduled"))
@@ -539,7 +510,6 @@ def test_empty_index_value_matches_nothing(world):
     assert w.informer.lister.by_index("node", "") == []
 
 
-@pytest.mark.requirement("RUNTIME-33")
 def test_namespace_index_is_built_in(world):
     w = world(Pod)
     w.source.add(pod("a", namespace="one"))
@@ -570,13 +540,11 @@ def cache():
     return Cache(None, FakeClock(), make_source=lambda kind, namespace: FakeSource(kind.resource))
 
 
-@pytest.mark.requirement("RUNTIME-35")
 def test_reading_an_unregistered_kind_raises_with_the_fix(cache):
     with pytest.raises(LookupError, match=r"jobs\.batch.*cache\.informer\(Job\)"):
         cache.lister(Job)
 
 
-@pytest.mark.requirement("RUNTIME-35")
 def test_reading_an_unstarted_cache_raises(world):
     w = world()
     errors = []
@@ -645,7 +613,6 @@ def test_informers_are_selected_by_namespace(cache):
     assert cache.find_informer(Pod, "three") is None
 
 
-@pytest.mark.requirement("RUNTIME-25")
 def test_mutation_detector_finds_a_modified_object(world):
     clock = FakeClock()
     source = FakeSource(CoreNode.resource)
@@ -665,7 +632,6 @@ def test_mutation_detector_finds_a_modified_object(world):
     thread.join(5)
 
 
-@pytest.mark.requirement("RUNTIME-7", "OPS-2")
 def test_relist_accepts_an_older_version_after_a_restore(world):
     w = world()
     w.listen()

@@ -127,7 +127,6 @@ def node(name, **metadata):
     return {"metadata": {"name": name, **metadata}}
 
 
-@pytest.mark.requirement("RUNTIME-1")
 def test_first_list_accepts_any_version_and_the_watch_resumes_from_it(world):
     w = world()
     w.source.add(node("n1"))
@@ -161,7 +160,6 @@ def test_list_items_are_trimmed_before_they_are_buffered(world, streaming):
     assert "status" not in kept
 
 
-@pytest.mark.requirement("RUNTIME-3")
 def test_watch_timeout_is_random_between_five_and_ten_minutes():
     source = FakeSource(CoreNode.resource)
     clock = FakeClock()
@@ -182,7 +180,6 @@ def test_watch_timeout_is_random_between_five_and_ten_minutes():
     assert len(set(source.watch_timeouts)) > 20
 
 
-@pytest.mark.requirement("RUNTIME-3")
 def test_ended_watch_resumes_from_the_last_event_without_a_relist(world):
     w = world().start().watching()
     w.source.add(node("n1"))
@@ -194,7 +191,6 @@ def test_ended_watch_resumes_from_the_last_event_without_a_relist(world):
     assert w.errors == []
 
 
-@pytest.mark.requirement("RUNTIME-5")
 def test_bookmark_advances_the_version_without_adding_an_object(world):
     w = world().start().watching()
     w.source.bump_version()
@@ -206,7 +202,6 @@ def test_bookmark_advances_the_version_without_adding_an_object(world):
     assert w.sink.objects == {}
 
 
-@pytest.mark.requirement("RUNTIME-6")
 def test_410_on_opening_a_watch_relists_at_the_last_version(world):
     w = world()
     w.start().watching()
@@ -227,7 +222,6 @@ def test_410_on_opening_a_watch_relists_at_the_last_version(world):
     assert set(w.sink.objects) == {"n1", "n2"}
 
 
-@pytest.mark.requirement("FAULT-22", "FIELD-68", "RUNTIME-6")
 def test_410_event_relists_at_the_last_version(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"kind": "Status", "code": 410, "reason": "Gone", "message": "too old"}))
@@ -236,7 +230,6 @@ def test_410_event_relists_at_the_last_version(world):
     assert w.source.list_versions == ["0", "10"]
 
 
-@pytest.mark.requirement("RUNTIME-6")
 def test_410_from_a_list_retries_with_a_consistent_read(world):
     w = world().start().watching()
     w.source.list_errors.append(GoneError("too old", status=410))
@@ -249,7 +242,6 @@ def test_410_from_a_list_retries_with_a_consistent_read(world):
     eventually(lambda: w.source.list_versions == ["0", "10", "", "10"])
 
 
-@pytest.mark.requirement("RUNTIME-7")
 def test_too_large_version_from_a_list_retries_with_a_consistent_read(world):
     w = world()
     w.source.bump_version()
@@ -261,7 +253,6 @@ def test_too_large_version_from_a_list_retries_with_a_consistent_read(world):
     eventually(lambda: w.reflector.resource_version == "5")
 
 
-@pytest.mark.requirement("RUNTIME-7")
 def test_too_large_version_from_a_watch_relists_with_a_consistent_read(world):
     w = world()
     details = {"causes": [{"reason": "ResourceVersionTooLarge"}]}
@@ -272,7 +263,6 @@ def test_too_large_version_from_a_watch_relists_with_a_consistent_read(world):
     assert w.source.list_versions == ["0", ""]
 
 
-@pytest.mark.requirement("RUNTIME-5")
 def test_older_bookmark_relists_with_a_consistent_read(world):
     w = world()
     w.source.add(node("n1"))
@@ -284,7 +274,6 @@ def test_older_bookmark_relists_with_a_consistent_read(world):
     eventually(lambda: w.reflector.resource_version == "4")
 
 
-@pytest.mark.requirement("RUNTIME-4")
 def test_older_duplicate_event_does_not_lower_the_version(world):
     w = world().start().watching()
     first = w.source.add(node("n1"))
@@ -297,7 +286,6 @@ def test_older_duplicate_event_does_not_lower_the_version(world):
     eventually(lambda: w.source.watch_versions == ["10", "13"])
 
 
-@pytest.mark.requirement("RUNTIME-8")
 def test_429_or_connection_error_on_opening_backs_off_without_a_relist(world):
     w = world()
     w.source.watch_errors.extend([TooManyRequestsError("busy", status=429), TransportError("refused", sent=False)])
@@ -309,7 +297,6 @@ def test_429_or_connection_error_on_opening_backs_off_without_a_relist(world):
     assert w.source.watch_versions == ["10", "10", "10"]
 
 
-@pytest.mark.requirement("RUNTIME-8")
 def test_429_event_backs_off_without_a_relist(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 429, "reason": "TooManyRequests"}))
@@ -318,7 +305,6 @@ def test_429_event_backs_off_without_a_relist(world):
     assert len(w.source.list_versions) == 1
 
 
-@pytest.mark.requirement("FAULT-22", "RUNTIME-9")
 def test_500_event_relists(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 500, "reason": "InternalError"}))
@@ -327,7 +313,6 @@ def test_500_event_relists(world):
     assert isinstance(w.errors[0], InternalServerError)
 
 
-@pytest.mark.requirement("RUNTIME-9")
 def test_500_event_is_retried_without_a_relist_if_configured(world):
     w = world(internal_error_retry=5.0).start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 500, "reason": "InternalError"}))
@@ -336,7 +321,6 @@ def test_500_event_is_retried_without_a_relist_if_configured(world):
     assert len(w.source.list_versions) == 1
 
 
-@pytest.mark.requirement("FIELD-66", "RUNTIME-10")
 def test_broken_connection_resumes_the_watch_without_a_relist(world):
     w = world().start().watching()
     w.source.add(node("n1"))
@@ -348,7 +332,6 @@ def test_broken_connection_resumes_the_watch_without_a_relist(world):
     assert len(w.errors) == 1
 
 
-@pytest.mark.requirement("RUNTIME-17")
 def test_inactive_watch_resumes_from_the_last_version(world):
     w = world().start().watching()
     w.clock.step(INACTIVITY_TIMEOUT)
@@ -357,7 +340,6 @@ def test_inactive_watch_resumes_from_the_last_version(world):
     assert len(w.source.list_versions) == 1
 
 
-@pytest.mark.requirement("RUNTIME-11")
 def test_immediately_ended_empty_watch_backs_off_and_relists(world):
     w = world().start().watching()
     w.source.end_watches()
@@ -369,7 +351,6 @@ def test_immediately_ended_empty_watch_backs_off_and_relists(world):
     assert len(w.source.list_versions) == 3
 
 
-@pytest.mark.requirement("FIELD-71", "RUNTIME-12")
 @pytest.mark.parametrize("received", ["a bookmark", "a duplicate event", "a malformed event and a bookmark"])
 @pytest.mark.parametrize("end", [None, TransportError("reset")])
 def test_short_watch_without_changes_backs_off(world, received, end):
@@ -390,7 +371,6 @@ def test_short_watch_without_changes_backs_off(world, received, end):
     assert len(w.source.watch_versions) == 9
 
 
-@pytest.mark.requirement("RUNTIME-12")
 def test_short_watch_with_a_change_pauses_briefly(world):
     w = world().start().watching()
     w.source.bookmark()
@@ -409,7 +389,6 @@ def test_short_watch_with_a_change_pauses_briefly(world):
     assert len(w.sink.objects) == 20
 
 
-@pytest.mark.requirement("RUNTIME-12")
 def test_streaming_list_that_ends_immediately_backs_off(world):
     w = world(streaming=True)
     w.source.add(node("n1"))
@@ -444,7 +423,6 @@ class FastForwardClock(FakeClock):
         return self.stop.is_set()
 
 
-@pytest.mark.requirement("RUNTIME-13")
 def test_list_backoff_doubles_up_to_30_seconds(world):
     w = world()
     w.source.list_errors.extend(TransportError("away") for _ in range(8))
@@ -453,7 +431,6 @@ def test_list_backoff_doubles_up_to_30_seconds(world):
     w.watching()
 
 
-@pytest.mark.requirement("RUNTIME-13")
 def test_backoff_resets_after_two_minutes_without_failures():
     clock = FakeClock()
     backoff = Backoff(clock, NoJitter())
@@ -462,13 +439,11 @@ def test_backoff_resets_after_two_minutes_without_failures():
     assert backoff.take_next_delay() == pytest.approx(0.8)
 
 
-@pytest.mark.requirement("RUNTIME-13")
 def test_jitter_extends_a_delay_by_up_to_100_percent():
     backoff = Backoff(FakeClock(), random.Random(1))
     assert 0.8 <= backoff.take_next_delay() <= 1.6
 
 
-@pytest.mark.requirement("RUNTIME-14")
 def test_stop_interrupts_a_backoff(world):
     w = world()
     w.source.list_errors.append(TransportError("away"))
@@ -477,14 +452,12 @@ def test_stop_interrupts_a_backoff(world):
     w.end()
 
 
-@pytest.mark.requirement("RUNTIME-14")
 def test_stop_interrupts_a_watch(world):
     w = world().start().watching()
     w.end()
     assert w.source.open_watches == 0
 
 
-@pytest.mark.requirement("RUNTIME-14")
 def test_stop_during_a_list_opens_no_watch(world):
     w = world()
     entered, unblock = threading.Event(), threading.Event()
@@ -504,7 +477,6 @@ def test_stop_during_a_list_opens_no_watch(world):
     assert w.source.watch_versions == []
 
 
-@pytest.mark.requirement("RUNTIME-2")
 def test_long_list_is_paginated(world):
     w = world()
     for number in range(101):
@@ -515,7 +487,6 @@ def test_long_list_is_paginated(world):
     assert w.source.list_versions[1].startswith("continue:")
 
 
-@pytest.mark.requirement("RUNTIME-2")
 def test_expired_continue_token_retries_without_pagination(world):
     w = world(page_size=2)
     for number in range(5):
@@ -535,7 +506,6 @@ def test_expired_continue_token_retries_without_pagination(world):
     assert w.source.list_limits == [2, 0]
 
 
-@pytest.mark.requirement("RUNTIME-2")
 def test_relist_at_a_specific_version_is_not_paginated(world):
     w = world(page_size=2)
     w.source.add(node("n1"))
@@ -546,7 +516,6 @@ def test_relist_at_a_specific_version_is_not_paginated(world):
     assert w.source.list_limits == [2, 0]
 
 
-@pytest.mark.requirement("FAULT-22", "FIELD-69", "RUNTIME-15")
 @pytest.mark.parametrize(
     "event",
     [
@@ -568,7 +537,6 @@ def test_malformed_event_is_skipped_and_the_watch_continues(world, event):
     assert len(w.source.watch_versions) == 1
 
 
-@pytest.mark.requirement("RUNTIME-4")
 def test_synthetic_added_events_do_not_advance_the_version(world):
     w = world()
     inner = w.source.list
@@ -586,7 +554,6 @@ def test_synthetic_added_events_do_not_advance_the_version(world):
     eventually(lambda: w.reflector.resource_version == "12")
 
 
-@pytest.mark.requirement("RUNTIME-16")
 def test_streaming_list_continues_as_the_watch(world):
     w = world(streaming=True)
     w.source.add(node("n1"))
@@ -599,7 +566,6 @@ def test_streaming_list_continues_as_the_watch(world):
     assert len(w.source.watch_versions) == 1
 
 
-@pytest.mark.requirement("RUNTIME-16")
 def test_failed_streaming_list_falls_back_to_a_normal_list(world):
     w = world(streaming=True)
     w.source.add(node("n1"))
@@ -609,7 +575,6 @@ def test_failed_streaming_list_falls_back_to_a_normal_list(world):
     assert set(w.sink.objects) == {"n1"}
 
 
-@pytest.mark.requirement("RUNTIME-16")
 def test_unsupported_streaming_list_is_tried_only_once(world):
     w = world(client_tries_streaming=True)
     w.start().watching()
@@ -621,7 +586,6 @@ def test_unsupported_streaming_list_is_tried_only_once(world):
     assert len(w.source.watch_versions) == 3
 
 
-@pytest.mark.requirement("RUNTIME-17")
 def test_silence_is_the_time_since_the_last_event(world):
     w = world().start().watching()
     w.clock.step(40)
@@ -651,7 +615,6 @@ def test_exception_in_the_sink_is_reported_and_retried(world):
     assert set(w.sink.objects) == {"n1"}
 
 
-@pytest.mark.requirement("FIELD-6")
 def test_inactivity_and_expiry_are_not_warnings_but_a_connection_error_is(world, monkeypatch):
     monkeypatch.setattr("homelab_autoscaler.runtime.cache.reflector._log", log := CapturingLogger())
     w = world().start()

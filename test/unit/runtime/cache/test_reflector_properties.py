@@ -3,7 +3,6 @@
 import random
 import threading
 
-import pytest
 import structlog
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
@@ -203,8 +202,6 @@ class FaultyStreamingServer(FaultyServer):
 
 OPTIONS = settings(max_examples=40, stateful_step_count=30, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 TestFaultyServer = FaultyServer.TestCase
-TestFaultyServer.pytestmark = [pytest.mark.requirement("RUNTIME-18", "RUNTIME-20")]
 TestFaultyServer.settings = OPTIONS
 TestFaultyStreamingServer = FaultyStreamingServer.TestCase
-TestFaultyStreamingServer.pytestmark = [pytest.mark.requirement("RUNTIME-18")]
 TestFaultyStreamingServer.settings = OPTIONS

@@ -67,7 +67,6 @@ def client(script, clock):
 NODE = {"kind": "Node", "metadata": {"name": "n1", "uid": "u1", "resourceVersion": "7"}}
 
 
-@pytest.mark.requirement("RUNTIME-36")
 def test_get_reads_one_object_from_its_path(script, client):
     script.reply(200, NODE)
     node = client.get(CoreNode, "n1")
@@ -87,7 +86,6 @@ def test_empty_name_or_namespace_is_rejected(client, kind, name, namespace):
         client.get(kind, name, namespace)
 
 
-@pytest.mark.requirement("RUNTIME-36")
 def test_list_follows_continue_tokens(script, client):
     script.reply(200, {"metadata": {"resourceVersion": "9", "continue": "c1"}, "items": [NODE]})
     script.reply(200, {"metadata": {"resourceVersion": "9"}, "items": [NODE, NODE]})
@@ -99,7 +97,6 @@ def test_list_follows_continue_tokens(script, client):
     assert "continue=c1" in script.seen[1].target
 
 
-@pytest.mark.requirement("RUNTIME-36")
 def test_list_restarts_without_pagination_when_the_token_expires(script, client):
     script.reply(200, {"metadata": {"resourceVersion": "9", "continue": "c1"}, "items": [NODE]})
     script.status(410, "Expired")
@@ -147,7 +144,6 @@ def test_create_posts_the_object_with_the_field_manager(script, client):
     assert script.seen[0].json["apiVersion"] == "batch/v1"
 
 
-@pytest.mark.requirement("RUNTIME-37")
 @pytest.mark.parametrize(
     ("patch", "content_type"),
     [
@@ -164,7 +160,6 @@ def test_each_patch_type_has_its_content_type(script, client, patch, content_typ
     assert script.seen[0].json == patch.body
 
 
-@pytest.mark.requirement("RUNTIME-37")
 def test_apply_sends_field_manager_and_force(script, client):
     script.reply(200, NODE)
     client.patch(CoreNode, "n1", None, ApplyPatch({}, field_manager="me", force=True), subresource="status")
@@ -178,7 +173,6 @@ def test_apply_without_field_manager_is_rejected(script, clock):
     client.close()
 
 
-@pytest.mark.requirement("RUNTIME-38")
 def test_status_patch_without_changes_is_not_sent(script, client):
     script.reply(200, NODE)
     node = CoreNode.from_json({**NODE, "status": {"capacity": {"cpu": "1"}, "conditions": []}})
@@ -284,7 +278,6 @@ def test_5xx_is_retried_with_backoff_for_idempotent_requests(script, client, clo
     assert 0.4 <= clock.slept[1] <= 0.6
 
 
-@pytest.mark.requirement("FAULT-6")
 @pytest.mark.parametrize("code", [500, 503, 504])
 def test_5xx_is_not_retried_for_create_or_json_patch(script, client, code):
     script.status(code, "")
@@ -295,7 +288,6 @@ def test_5xx_is_not_retried_for_create_or_json_patch(script, client, code):
     assert len(script.seen) == 2
 
 
-@pytest.mark.requirement("RUNTIME-39")
 def test_create_is_not_retried_after_a_lost_response(script, client):
     script.answers.append(lambda handler: handler.connection.shutdown(2))
     with pytest.raises(TransportError) as caught:
@@ -304,14 +296,12 @@ def test_create_is_not_retried_after_a_lost_response(script, client):
     assert len(script.seen) == 1
 
 
-@pytest.mark.requirement("RUNTIME-39")
 def test_read_is_retried_after_a_lost_response(script, client):
     script.answers.append(lambda handler: handler.connection.shutdown(2))
     script.reply(200, NODE)
     assert client.get(CoreNode, "n1").name == "n1"
 
 
-@pytest.mark.requirement("RUNTIME-39")
 def test_create_is_retried_when_the_connection_is_refused(clock):
     client = Client(ClientConfig.for_url("http://127.0.0.1:9"), clock)
     with pytest.raises(TransportError) as caught:
@@ -320,7 +310,6 @@ def test_create_is_retried_when_the_connection_is_refused(clock):
     assert len(clock.slept) == RetryPolicy().attempts - 1
 
 
-@pytest.mark.requirement("RUNTIME-39")
 def test_retries_are_limited_by_attempts_and_total_time(script, client, clock):
     script.status(503, "", Retry_After="12")
     with pytest.raises(UnavailableError):
@@ -375,7 +364,6 @@ def test_bearer_token_is_sent(script, clock):
     transport.close()
 
 
-@pytest.mark.requirement("RUNTIME-41")
 def test_credential_is_refreshed_after_five_seconds_and_after_401(script, clock):
     calls = []
 
@@ -398,7 +386,6 @@ def test_credential_is_refreshed_after_five_seconds_and_after_401(script, clock)
     transport.close()
 
 
-@pytest.mark.requirement("RUNTIME-42")
 def test_idle_connection_closed_by_the_server_is_replaced(script):
     transport = Transport(script.config, SystemClock())
     closed = threading.Event()
@@ -441,7 +428,6 @@ def test_connection_is_reused_until_the_transport_is_closed(script):
     assert not caught.value.sent
 
 
-@pytest.mark.requirement("RUNTIME-44")
 @pytest.mark.parametrize(
     "response",
     [
@@ -584,7 +570,6 @@ def test_write_observers_receive_writes_but_not_reads(script, client):
     ]
 
 
-@pytest.mark.requirement("RUNTIME-89")
 def test_requests_are_counted_by_status_code_and_method(script, clock):
     metrics = Metrics()
     transport = Transport(script.config, clock, observer=metrics.make_request_observer("api"))

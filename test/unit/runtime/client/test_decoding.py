@@ -54,7 +54,6 @@ JUNK = {
 }
 
 
-@pytest.mark.requirement("SEC-101", "RUNTIME-24")
 @pytest.mark.parametrize("raw", JUNK.values(), ids=JUNK)
 def test_junk_in_managed_fields_changes_nothing(raw):
     clean = stored(spec=CLAIM_SPEC, finalizers=[names.FINALIZER_MACHINE])
@@ -105,7 +104,6 @@ LARGE_PODS = {
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("SEC-102")
 @pytest.mark.parametrize("make_pod", LARGE_PODS.values(), ids=LARGE_PODS)
 def test_large_pods_are_listed_in_little_memory(make_pod):
     text = encode(make_pod(), b'"' + rb"\u003c" * 1_500_000 + b'"')
@@ -124,7 +122,6 @@ def test_large_pods_are_listed_in_little_memory(make_pod):
     assert peak < 4_000_000
 
 
-@pytest.mark.requirement("SEC-102")
 def test_junk_does_not_displace_what_a_drain_needs():
     owners = [{"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": name} for name in junk(500)]
     owners.append({"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "d", "uid": "d", "controller": True})
@@ -133,7 +130,6 @@ def test_junk_does_not_displace_what_a_drain_needs():
     assert not needs_eviction(decode(Pod, stored(annotations=annotations)))
 
 
-@pytest.mark.requirement("SEC-103")
 def test_foreign_annotations_of_a_claim_are_dropped_without_consequence():
     annotations = {"a": "x" * 250_000, names.ANNOTATION_END_REASON: "Expired"}
     claim = decode(NodeClaim, stored(spec=CLAIM_SPEC, annotations=annotations))
@@ -141,14 +137,12 @@ def test_foreign_annotations_of_a_claim_are_dropped_without_consequence():
     assert not claim.unreadable_reason
 
 
-@pytest.mark.requirement("SEC-103")
 def test_claim_with_too_many_finalizers_is_unreadable_but_keeps_its_machine():
     claim = decode(NodeClaim, stored(spec=CLAIM_SPEC, finalizers=[*junk(5000), names.FINALIZER_MACHINE]))
     assert (claim.slot_name, claim.active, claim.committed) == ("m", True, True)
     assert claim.spec.unreadable_field == claim.metadata.unreadable_field == ("metadata.finalizers", "more than 64 KiB")
 
 
-@pytest.mark.requirement("SEC-103")
 def test_kubelet_cannot_displace_the_role_of_its_node():
     role = "node-role.kubernetes.io/control-plane"
     labels = dict.fromkeys([*junk(8000), *junk(8000, f"{names.GROUP}/"), role], "")
@@ -157,7 +151,6 @@ def test_kubelet_cannot_displace_the_role_of_its_node():
     assert node.metadata.unreadable_field == ("metadata.labels", "more than 512 KiB")
 
 
-@pytest.mark.requirement("SEC-103")
 @pytest.mark.parametrize("depth", [bounded_json.MAX_DEPTH - 1, bounded_json.MAX_DEPTH, 250, 1100, 9990])
 def test_schedule_with_a_deep_spec_can_be_copied_and_serialized(depth):
     embedded = {"apiVersion": "v1", "kind": "K", "spec": {"deep": RAW}}
@@ -168,7 +161,6 @@ def test_schedule_with_a_deep_spec_can_be_copied_and_serialized(depth):
     assert schedule.spec.unreadable_field == (too_deep if depth >= bounded_json.MAX_DEPTH else None)
 
 
-@pytest.mark.requirement("SEC-101")
 @pytest.mark.parametrize("raw", JUNK.values(), ids=JUNK)
 def test_job_with_junk_in_its_template_keeps_its_status(raw):
     job = decode(Job, stored(spec={"template": {"metadata": {"managedFields": RAW}}}, status={"active": 1}), raw)
@@ -176,14 +168,12 @@ def test_job_with_junk_in_its_template_keeps_its_status(raw):
     assert orjson.dumps(job.to_json())
 
 
-@pytest.mark.requirement("SEC-101")
 @pytest.mark.parametrize(("year", "read_as"), [("0000", 1000), ("-0001", 1000), ("292277026596", 9000)])
 def test_year_that_python_cannot_represent_is_clamped(year, read_as):
     lease = decode(Lease, stored(spec={"renewTime": f"{year}-12-04T15:30:07.000000Z"}))
     assert (lease.spec.renew_time.year, lease.unreadable_reason) == (read_as, "")
 
 
-@pytest.mark.requirement("SEC-104")
 @pytest.mark.parametrize("kind", [entry.model for entry in DEFINITIONS])
 @pytest.mark.parametrize("spec", [{}, "text", [1]])
 def test_own_object_without_a_usable_spec_is_kept_and_reported(kind, spec):

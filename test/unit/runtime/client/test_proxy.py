@@ -114,14 +114,12 @@ def proxied(tmp_path):
     server.close()
 
 
-@pytest.mark.requirement("RUNTIME-43")
 def test_request_goes_through_the_proxy(proxied):
     transport, targets, server = proxied
     assert transport.request("GET", "/x").status == 404
     assert targets == [server]
 
 
-@pytest.mark.requirement("RUNTIME-43")
 def test_closing_a_proxied_stream_wakes_its_reader(proxied):
     transport, targets, server = proxied
     stream = transport.stream("/x?watch=true", inactivity=60)
@@ -145,7 +143,6 @@ def test_proxied_stream_reports_inactivity_and_error_responses(proxied):
     assert transport.stream("/y", inactivity=5) == Reply(404, {"content-length": "2"}, b"{}")
 
 
-@pytest.mark.requirement("RUNTIME-43")
 def test_plain_http_request_is_sent_to_the_proxy_with_an_absolute_url(script):
     host = "http://api.invalid:8080"
     config = ClientConfig(host=host, make_pool=lambda _: urllib3.ProxyManager(script.url).connection_from_url(host))

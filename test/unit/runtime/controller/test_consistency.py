@@ -64,7 +64,6 @@ def test_gate_is_open_without_writes(world):
     assert world.gate.is_open_for(OWNER)
 
 
-@pytest.mark.requirement("RUNTIME-68")
 def test_gate_is_closed_until_the_cache_has_the_write(world):
     world.jobs.hold()
     written = world.jobs.add(job())
@@ -75,7 +74,6 @@ def test_gate_is_closed_until_the_cache_has_the_write(world):
     eventually(lambda: world.gate.is_open_for(OWNER))
 
 
-@pytest.mark.requirement("RUNTIME-69")
 def test_bookmark_opens_the_gate(world):
     version = int(world.jobs.bump_version())
     world.wrote_job(version)
@@ -84,7 +82,6 @@ def test_bookmark_opens_the_gate(world):
     eventually(lambda: world.gate.is_open_for(OWNER))
 
 
-@pytest.mark.requirement("RUNTIME-69")
 def test_recreating_the_object_drops_its_pending_writes(world):
     world.wrote_job(99)
     assert not world.gate.is_open_for(OWNER)
@@ -92,14 +89,12 @@ def test_recreating_the_object_drops_its_pending_writes(world):
     eventually(lambda: world.gate.is_open_for(OWNER))
 
 
-@pytest.mark.requirement("RUNTIME-69")
 def test_deleting_the_object_drops_its_pending_writes(world):
     world.wrote_job(99)
     world.nodes.remove(None, "n1")
     eventually(lambda: world.gate.is_open_for(OWNER))
 
 
-@pytest.mark.requirement("RUNTIME-69")
 def test_non_numeric_version_does_not_close_the_gate(world):
     world.wrote_job("not-a-number")
     assert world.gate.is_open_for(OWNER)
@@ -154,7 +149,6 @@ def test_delete_is_observed_when_another_uid_has_the_name(world):
     eventually(lambda: world.gate.is_open_for(OWNER))
 
 
-@pytest.mark.requirement("RUNTIME-69")
 def test_gate_opens_after_the_server_is_restored_from_a_backup(world):
     world.wrote_job(10_000)
     assert not world.gate.is_open_for(OWNER)
@@ -178,7 +172,6 @@ def test_gate_waits_for_the_newest_of_several_writes(world):
     eventually(lambda: world.gate.is_open_for(OWNER))
 
 
-@pytest.mark.requirement("RUNTIME-68")
 def test_reconcile_on_a_stale_cache_is_delayed_and_counted(world):
     """Without the gate, a second reconcile on the stale cache would create a second Job."""
     observers = []

@@ -23,7 +23,6 @@ def update(old, new):
 OTHER_EVENTS = [CreateEvent(node()), DeleteEvent(node())]
 
 
-@pytest.mark.requirement("RUNTIME-67")
 @pytest.mark.parametrize(
     ("predicate", "change"),
     [
@@ -38,13 +37,11 @@ def test_change_predicates_filter_only_updates(predicate, change):
     assert all(predicate(event) for event in OTHER_EVENTS)
 
 
-@pytest.mark.requirement("RUNTIME-67")
 @pytest.mark.parametrize("predicate", [p.annotations_changed, p.labels_changed])
 def test_recreated_object_counts_as_changed(predicate):
     assert predicate(update(node(), node(uid="other")))
 
 
-@pytest.mark.requirement("RUNTIME-67")
 def test_any_of_passes_if_one_predicate_passes():
     yes, no = (lambda event: True), (lambda event: False)
     event = CreateEvent(node())
@@ -52,7 +49,6 @@ def test_any_of_passes_if_one_predicate_passes():
     assert not p.any_of()(event)
 
 
-@pytest.mark.requirement("RUNTIME-67")
 def test_object_predicate_passes_an_update_if_old_or_new_matches():
     selects = p.objects(lambda obj: obj.metadata.labels["pool"] == "a")
     inside, outside = node(labels={"pool": "a", "x": "y"}), node(labels={"pool": "b"})
@@ -76,19 +72,16 @@ def test_enqueue_self_uses_the_new_object():
     assert list(enqueue_self(DeleteEvent(owned()))) == [Request("ns", "j")]
 
 
-@pytest.mark.requirement("RUNTIME-64")
 def test_owners_match_by_group_and_kind_but_not_version():
     job = owned(owner("a"), owner("b", kind="Pod"), owner("c", api_version="apps/v1"), owner("d", api_version="v9"))
     assert list(enqueue_owner(CoreNode)(CreateEvent(job))) == [Request("", "a"), Request("", "d")]
 
 
-@pytest.mark.requirement("RUNTIME-64")
 def test_namespaced_owner_uses_the_namespace_of_the_dependent():
     job = owned(owner("parent", kind="Job", api_version="batch/v1"))
     assert list(enqueue_owner(Job)(CreateEvent(job))) == [Request("ns", "parent")]
 
 
-@pytest.mark.requirement("RUNTIME-64")
 def test_controller_only_ignores_other_owners():
     job = owned(owner("a"), owner("b", controller=True))
     assert list(enqueue_owner(CoreNode, controller_only=True)(CreateEvent(job))) == [Request("", "b")]

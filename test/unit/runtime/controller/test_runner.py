@@ -92,7 +92,6 @@ def process(world, request=REQUEST, priority=0):
 TOTAL = "controller_runtime_reconcile_total"
 
 
-@pytest.mark.requirement("RUNTIME-61")
 def test_success_resets_the_backoff_and_does_not_requeue(world):
     w = world(ScriptedReconciler(TransportError("x"), Result()))
     process(w)
@@ -104,7 +103,6 @@ def test_success_resets_the_backoff_and_does_not_requeue(world):
     assert (w.count(TOTAL, result="success"), w.count(TOTAL, result="error")) == (1, 1)
 
 
-@pytest.mark.requirement("RUNTIME-61")
 def test_requeue_after_keeps_the_priority(world):
     w = world(ScriptedReconciler(Result(requeue_after=30)))
     process(w, priority=LOW_PRIORITY)
@@ -114,7 +112,6 @@ def test_requeue_after_keeps_the_priority(world):
     assert w.engine.queue.get() == (REQUEST, LOW_PRIORITY)
 
 
-@pytest.mark.requirement("RUNTIME-61")
 def test_result_can_change_the_priority(world):
     w = world(ScriptedReconciler(Result(requeue_after=30, priority=7)))
     process(w)
@@ -122,7 +119,6 @@ def test_result_can_change_the_priority(world):
     assert w.engine.queue.get() == (REQUEST, 7)
 
 
-@pytest.mark.requirement("RUNTIME-61")
 def test_exception_requeues_with_backoff_at_the_same_priority(world):
     w = world(ScriptedReconciler(RuntimeError("boom"), RuntimeError("boom")))
     process(w, priority=LOW_PRIORITY)
@@ -137,7 +133,6 @@ def test_exception_requeues_with_backoff_at_the_same_priority(world):
     assert w.count("controller_runtime_reconcile_panics_total") == 0
 
 
-@pytest.mark.requirement("RUNTIME-61")
 def test_terminal_error_is_not_requeued_and_keeps_the_failure_count(world):
     w = world(ScriptedReconciler(RuntimeError("boom"), TerminalError("never")))
     process(w)
@@ -150,7 +145,6 @@ def test_terminal_error_is_not_requeued_and_keeps_the_failure_count(world):
     assert w.count(TOTAL, result="error") == 2
 
 
-@pytest.mark.requirement("RUNTIME-61")
 def test_bug_is_counted_as_a_panic_and_retried(world):
     w = world(ScriptedReconciler(AttributeError("no such thing")))
     process(w)
@@ -158,7 +152,6 @@ def test_bug_is_counted_as_a_panic_and_retried(world):
     assert REQUEST in w.engine.queue.delayed()
 
 
-@pytest.mark.requirement("RUNTIME-61")
 def test_conflict_is_retried_and_logged_at_debug_level(world):
     w = world(ScriptedReconciler(ConflictError("changed meanwhile", status=409)))
     with structlog.testing.capture_logs() as logs:
@@ -175,7 +168,6 @@ def test_missing_object_is_logged_as_a_failure_only_if_it_stays_missing(world):
     assert [entry["log_level"] for entry in logs] == ["debug"] * 8 + ["warning"]
 
 
-@pytest.mark.requirement("RUNTIME-62")
 def test_only_a_reconcile_over_its_timeout_counts_as_a_timeout(world):
     clock_of = []
     slow = ScriptedReconciler(lambda: clock_of[0].step(61) or Result(), Result())
@@ -188,7 +180,6 @@ def test_only_a_reconcile_over_its_timeout_counts_as_a_timeout(world):
     assert w.count(TOTAL, result="success") == 2
 
 
-@pytest.mark.requirement("RUNTIME-62")
 def test_deadline_exceeded_counts_as_a_timeout_and_an_error(world):
     w = world(ScriptedReconciler(DeadlineExceededError("late")))
     process(w)
@@ -196,7 +187,6 @@ def test_deadline_exceeded_counts_as_a_timeout_and_an_error(world):
     assert w.count(TOTAL, result="error") == 1
 
 
-@pytest.mark.requirement("RUNTIME-63")
 def test_log_context_has_controller_object_and_a_unique_reconcile_id(world):
     contexts = []
 
@@ -217,7 +207,6 @@ def test_log_context_has_controller_object_and_a_unique_reconcile_id(world):
     assert len({c["reconcile_id"] for c in contexts}) == 2
 
 
-@pytest.mark.requirement("RUNTIME-63")
 def test_key_is_marked_done_after_every_outcome(world):
     w = world(
         ScriptedReconciler(Result(), RuntimeError("x"), TerminalError("x"), KeyError("x"), Result(requeue_after=1))
@@ -230,7 +219,6 @@ def test_key_is_marked_done_after_every_outcome(world):
     eventually(lambda: w.engine.queue.processing() == {})
 
 
-@pytest.mark.requirement("CLAIM-71", "RUNTIME-57")
 def test_workers_start_only_after_all_informers_have_synced(world):
     r = ScriptedReconciler()
     w = world(r, sync_timeout=1e6)  # The test can advance the clock faster than the reflector retries.
@@ -252,7 +240,6 @@ def test_workers_start_only_after_all_informers_have_synced(world):
     assert r.seen == [REQUEST]
 
 
-@pytest.mark.requirement("RUNTIME-57")
 def test_sync_timeout_names_the_unsynced_resource(world):
     w = world(ScriptedReconciler(), sync_timeout=120.0)
     w.engine.watch(w.cache.informer(Job), enqueue_self)
@@ -270,7 +257,6 @@ def test_sync_timeout_names_the_unsynced_resource(world):
     assert "jobs.batch" in str(w.errors[0])
 
 
-@pytest.mark.requirement("RUNTIME-58")
 def test_warm_up_fills_the_queue_without_reconciling(world):
     r = ScriptedReconciler()
     w = world(r)
@@ -287,7 +273,6 @@ def test_warm_up_fills_the_queue_without_reconciling(world):
     eventually(lambda: r.seen == [REQUEST])
 
 
-@pytest.mark.requirement("RUNTIME-59")
 def test_watch_added_after_start_takes_effect_immediately(world):
     r = ScriptedReconciler()
     w = world(r)
@@ -299,7 +284,6 @@ def test_watch_added_after_start_takes_effect_immediately(world):
     eventually(lambda: r.seen == [REQUEST])
 
 
-@pytest.mark.requirement("RUNTIME-59")
 def test_starting_twice_is_an_error(world):
     w = world(ScriptedReconciler())
     w.start()
@@ -308,7 +292,6 @@ def test_starting_twice_is_an_error(world):
         w.engine.run(w.stop)
 
 
-@pytest.mark.requirement("RUNTIME-55")
 def test_real_change_overtakes_the_initial_list(world):
     order = []
     gate = threading.Event()
@@ -337,7 +320,6 @@ def node_named(name, **metadata):
     return CoreNode.from_json({"metadata": {"name": name, **metadata}})
 
 
-@pytest.mark.requirement("FAULT-30", "RUNTIME-26")
 def test_blocked_mapper_delays_only_its_own_controller(world):
     quick, slow = ScriptedReconciler(), ScriptedReconciler()
     w, other = world(quick), world(slow)
@@ -359,7 +341,6 @@ def test_blocked_mapper_delays_only_its_own_controller(world):
     eventually(lambda: slow.seen == [REQUEST])
 
 
-@pytest.mark.requirement("RUNTIME-64")
 def test_owner_change_enqueues_the_old_and_the_new_owner(world):
     r = ScriptedReconciler()
     w = world(r)
@@ -381,7 +362,6 @@ def test_owner_change_enqueues_the_old_and_the_new_owner(world):
     assert r.seen[3] == Request("", "n2")
 
 
-@pytest.mark.requirement("RUNTIME-65")
 def test_duplicate_mapped_requests_are_reconciled_once(world):
     r = ScriptedReconciler()
     w = world(r)
@@ -393,7 +373,6 @@ def test_duplicate_mapped_requests_are_reconciled_once(world):
     assert r.seen == [REQUEST, Request("", "n2")]
 
 
-@pytest.mark.requirement("RUNTIME-65")
 def test_missed_deletion_enqueues_the_object(world):
     r = ScriptedReconciler()
     w = world(r)
@@ -420,7 +399,6 @@ def test_missed_deletion_enqueues_the_object(world):
     assert w.cache.lister(CoreNode).get("n1") is None
 
 
-@pytest.mark.requirement("RUNTIME-60")
 def test_stop_waits_for_the_running_reconcile(world):
     entered, unblock, ended = threading.Event(), threading.Event(), []
 

@@ -35,7 +35,6 @@ def drain(queue):
     return keys
 
 
-@pytest.mark.requirement("RUNTIME-53")
 def test_keys_are_ordered_by_priority_then_by_insertion(queue):
     queue.add("flood-1", priority=-100)
     queue.add("flood-2", priority=-100)
@@ -44,7 +43,6 @@ def test_keys_are_ordered_by_priority_then_by_insertion(queue):
     assert drain(queue) == ["change-1", "change-2", "flood-1", "flood-2"]
 
 
-@pytest.mark.requirement("RUNTIME-53")
 def test_duplicate_add_keeps_the_higher_priority(queue):
     queue.add("a", priority=5)
     queue.add("b", priority=7)
@@ -54,7 +52,6 @@ def test_duplicate_add_keeps_the_higher_priority(queue):
     assert queue.get() == ("a", 5)
 
 
-@pytest.mark.requirement("RUNTIME-53")
 def test_key_with_raised_priority_goes_to_the_end_of_that_priority(queue):
     queue.add("a", priority=-100)
     queue.add("b")
@@ -69,7 +66,6 @@ def test_delayed_add_does_not_delay_a_ready_key(queue):
     assert queue.delayed() == {}
 
 
-@pytest.mark.requirement("RUNTIME-50")
 def test_immediate_add_cancels_a_pending_delay(queue, clock):
     queue.add_after("a", 60)
     queue.add("a")
@@ -78,7 +74,6 @@ def test_immediate_add_cancels_a_pending_delay(queue, clock):
     assert len(queue) == 0
 
 
-@pytest.mark.requirement("RUNTIME-49")
 def test_earliest_of_several_delays_wins(queue, clock):
     queue.add_after("a", 60)
     queue.add_after("a", 10)
@@ -89,7 +84,6 @@ def test_earliest_of_several_delays_wins(queue, clock):
     assert len(queue) == 0
 
 
-@pytest.mark.requirement("RUNTIME-54")
 def test_expired_delay_is_queued_behind_ready_keys(queue, clock):
     queue.add_after("early", 1)
     queue.add("a")
@@ -98,7 +92,6 @@ def test_expired_delay_is_queued_behind_ready_keys(queue, clock):
     assert drain(queue) == ["a", "early", "b"]
 
 
-@pytest.mark.requirement("RUNTIME-54")
 def test_shorter_of_delay_and_rate_limit_is_used(clock):
     queue = PriorityQueue(clock, ExponentialLimiter(8.0, 100.0))
     queue.add("a", after=3.0, rate_limited=True)
@@ -140,7 +133,6 @@ def test_parked_key_with_raised_priority_is_processed_once(queue):
     assert len(queue) == 0
 
 
-@pytest.mark.requirement("RUNTIME-47")
 def test_get_raises_after_shutdown_even_if_keys_remain(queue):
     queue.add("a")
     queue.shut_down()
@@ -186,7 +178,6 @@ def test_waiting_worker_gets_a_delayed_key_on_time(queue, clock):
     assert got == ["fast", "slow"]
 
 
-@pytest.mark.requirement("RUNTIME-89")
 def test_queue_exports_depth_counts_and_durations(clock):
     registry = CollectorRegistry()
     queue = PriorityQueue(clock, None, QueueMetrics(WorkqueueMetrics(registry), "slot"))
@@ -211,7 +202,6 @@ def test_queue_exports_depth_counts_and_durations(clock):
     assert (value("depth", priority="0"), value("depth", priority="4")) == (0, 0)
 
 
-@pytest.mark.requirement("RUNTIME-56")
 def test_priorities_after_the_first_25_share_one_label(clock):
     registry = CollectorRegistry()
     queue = PriorityQueue(clock, None, QueueMetrics(WorkqueueMetrics(registry), "slot"))
@@ -222,7 +212,6 @@ def test_priorities_after_the_first_25_share_one_label(clock):
     assert depths == [1, None, 15]
 
 
-@pytest.mark.requirement("RUNTIME-48")
 def test_queue_keeps_no_reference_to_a_finished_key(queue):
     class Key:
         pass
@@ -235,7 +224,6 @@ def test_queue_keeps_no_reference_to_a_finished_key(queue):
     assert reference() is None
 
 
-@pytest.mark.requirement("RUNTIME-51")
 def test_backoff_doubles_per_key_up_to_the_cap_and_forget_resets_it():
     limiter = ExponentialLimiter()
     delays = [limiter.when("a") for _ in range(3000)]  # 2.0 ** 1024 would overflow.

@@ -3,7 +3,6 @@
 import threading
 from collections import Counter
 
-import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
@@ -121,7 +120,6 @@ class PriorityQueueModel(RuleBasedStateMachine):
 
 
 TestPriorityQueueModel = PriorityQueueModel.TestCase
-TestPriorityQueueModel.pytestmark = [pytest.mark.requirement("RUNTIME-45")]
 TestPriorityQueueModel.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
 
 
@@ -229,7 +227,6 @@ class ConcurrentQueue(RuleBasedStateMachine):
 
 SLOW = [HealthCheck.too_slow]
 TestConcurrentQueue = ConcurrentQueue.TestCase
-TestConcurrentQueue.pytestmark = [pytest.mark.requirement("RUNTIME-46")]
 TestConcurrentQueue.settings = settings(
     max_examples=30, stateful_step_count=12, deadline=None, suppress_health_check=SLOW
 )

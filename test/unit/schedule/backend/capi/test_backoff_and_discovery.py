@@ -21,14 +21,12 @@ def fail_and_get_delay(backoff, machine, now):
     return (backoff.record_failure(machine, MachineReason.FOREIGN_OBJECT, "taken", now).retry_at - now).total_seconds()
 
 
-@pytest.mark.requirement("SCHEDULE-57")
 def test_backoff_doubles_from_ten_seconds_to_five_minutes(clock):
     backoff = CreationBackoff()
     delays = [fail_and_get_delay(backoff, scheduled_machine(), clock.now()) for _ in range(7)]
     assert delays == [10, 20, 40, 80, 160, 300, 300]
 
 
-@pytest.mark.requirement("SCHEDULE-57")
 def test_backoff_resets_on_new_generation_new_uid_or_success(clock):
     backoff, now = CreationBackoff(), clock.now()
     for _ in range(3):
@@ -93,7 +91,6 @@ class FakeDiscoveryServer:
         return kind.from_json({"metadata": {"name": name, "namespace": namespace}})
 
 
-@pytest.mark.requirement("SCHEDULE-56")
 def test_discovery_finds_plural_and_falls_back_to_served_version(clock):
     discovery = KindDiscovery(
         FakeDiscoveryServer(v1beta2={"Chassis": "chassis"}, v1beta1={"Chassis": "chassis", "Old": "olden"}), clock

@@ -9,8 +9,6 @@ from capi.workload import TOKEN, kubeconfig
 from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import KubeconfigError, parse_kubeconfig
 from kube_sandbox.apiserver.transport.certificates import self_signed
 
-pytestmark = pytest.mark.requirement("WORKLOAD-9")
-
 USER_FIELDS = ("exec", "auth-provider", "tokenFile", "client-certificate", "client-key", "password", "as", "as-groups")
 CLUSTER_FIELDS = ("certificate-authority", "insecure-skip-tls-verify", "proxy-url")
 

@@ -38,7 +38,6 @@ def owned_by(uid):
     return {"ownerReferences": [{"apiVersion": "v1", "kind": "K", "name": "o", "uid": uid, "controller": True}]}
 
 
-@pytest.mark.requirement("SCHEDULE-44")
 @pytest.mark.parametrize(
     ("metadata", "is_owned"),
     [
@@ -72,7 +71,6 @@ def spec_for_version(version):
     return machine_spec(version, bootstrap, chassis, "lab")
 
 
-@pytest.mark.requirement("SCHEDULE-56")
 def test_machine_spec_for_v1beta1():
     assert spec_for_version("v1beta1") == {
         "bootstrap": {
@@ -92,7 +90,6 @@ def test_machine_spec_for_v1beta1():
     }
 
 
-@pytest.mark.requirement("SCHEDULE-56")
 def test_machine_spec_for_v1beta2():
     assert spec_for_version("v1beta2") == {
         "bootstrap": {"configRef": {"apiGroup": "bootstrap.cluster.x-k8s.io", "kind": "KubeadmConfig", "name": "web"}},
