@@ -193,11 +193,12 @@ def has_process_events():
     return True
 
 
-def test_operator_crashes_do_not_change_power_commands(tmp_path):
-    done = run("--kills", "3", "--data-dir", str(tmp_path / "demo"))
+def test_ten_operator_crashes_do_not_change_power_commands(tmp_path):
+    """With this seed, the first kills follow each other closely during the boot."""
+    done = run("--kills=10", "--seed=951377", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "Killed the operator (3 of 3" in done.stdout
+    assert "Killed the operator (10 of 10" in done.stdout
     assert power_commands(done.stdout) == [("gpu", "on"), ("gpu", "off")]
 
 

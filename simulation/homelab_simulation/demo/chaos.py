@@ -18,9 +18,12 @@ if TYPE_CHECKING:
 LEASE_FLAGS: Final = ("--lease-duration=3s", "--renew-deadline=2s", "--retry-period=400ms")
 """Leader election flags for the manager.
 
-A new manager must wait for the old Lease to expire. A short Lease lets ten kills fit into a minute.
+A new manager must wait for the old Lease to expire.
 """
 _LEADER_POLL_INTERVAL: Final = 0.1
+_RECOVERY_SECONDS: Final = 2.0
+"""The time that each new leader gets to work. A restart takes minutes of simulated time, so a claim would miss its
+deadline if several leaders in a row were killed before their first reconcile."""
 _COUNTDOWN_TICK: Final = 0.02
 _IDLE_SPEED: Final = 0.03
 """The speed of the countdown while the pool is idle, relative to real time."""
@@ -99,6 +102,8 @@ class ManagerKiller:
             while self._leader() in ("", old_leader):  # Wait for a new leader.
                 if self._stop.wait(_LEADER_POLL_INTERVAL):
                     return
+            if self._stop.wait(_RECOVERY_SECONDS):
+                return
         self._done.set()
 
     def _leader(self) -> str:

@@ -43,7 +43,7 @@ TIMEOUT_MARGIN: Final = 30.0
 """Seconds added to every scaled timeout, to allow for a busy computer."""
 _POLL_INTERVAL: Final = 0.2
 """Seconds between snapshots of the pool. This looks smooth and leaves CPU time for the other processes."""
-_EXTRA_SECONDS_PER_KILL: Final = 8.0
+_EXTRA_SECONDS_PER_KILL: Final = 20.0
 """Seconds added to every timeout per manager kill, for the Lease to expire and the manager to restart."""
 _POWER_OPERATION_SECONDS: Final = 80.0
 """Unscaled seconds that machines spend booting or shutting down in a run without kills. Kills are spread over them."""
