@@ -34,6 +34,7 @@ from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_req
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.intent import Intent, Release, expiry_intent
 from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
+from homelab_autoscaler.lifecycle.startup import readiness
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
@@ -143,6 +144,8 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
             claim = deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
         claim = deps.claim_status.clear_deadline(claim)
         return check_heartbeat(deps, snapshot, claim)
+    if is_past_deadline(claim, snapshot.now) and readiness.is_about_to_pass(snapshot):
+        return deps.after_retry_interval(snapshot.now)
     failure = _find_exceeded_startup_limit(deps, snapshot, claim)
     if failure is not None:
         deps.claim_status.fail(claim, failure.reason, failure.message)

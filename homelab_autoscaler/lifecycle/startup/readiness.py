@@ -23,7 +23,7 @@ import structlog
 
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
@@ -81,6 +81,17 @@ class GateStart:
     driver_exit: Callable[[], DriverExit | None] = lambda: None
 
 
+def is_about_to_pass(snapshot: SlotSnapshot) -> bool:
+    """Return whether the claim's machine has booted and can accept pods, so that only the gate's writes remain.
+
+    No other timeout may fail such a claim. After an operator outage they have all expired, and pods may be running.
+    """
+    claim, node = snapshot.owning_claim, snapshot.node
+    if claim is None or claim.phase is not ClaimPhase.BOOTING or node is None or snapshot.group is None:
+        return False
+    return snapshot.power is PowerState.ON and not snapshot.unfinished_jobs() and snapshot.gate_blocker(node) is None
+
+
 def check(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
 ) -> OperationEnd | datetime:
@@ -103,6 +114,8 @@ def check(
     deadline = max(registered_at, _reused_node_due_at(deps.settings, snapshot, claim, start, extra_seconds)) + timeout
     if found_machine_running(snapshot):
         deadline = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # Only the time of the next check.
+    elif is_about_to_pass(snapshot) and not deps.denials.is_warmed_up:
+        deadline = max(deadline, deps.after_retry_interval(snapshot.now))  # A new process may retry a failed write.
     can_retry = snapshot.now < deadline
 
     # Label the Node, unless it belongs to a slot in another namespace or is another slot's machine.

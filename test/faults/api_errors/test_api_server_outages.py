@@ -60,16 +60,9 @@ class TestApiServerOutage:
         cluster.until("power-on sent", lambda: cluster.commands() == ["on"])
         Outage(cluster, fail_request).run_for(minutes * 60)
         cluster.run(RECOVERY_SECONDS)
-        if minutes * 60 < cluster.settings.boot_budget:
-            assert cluster.phase(claim) == "ready"
-            assert cluster.slot().status.phase == "ready"
-            assert cluster.commands() == ["on"]
-        else:
-            assert cluster.reason(claim) in {"DeadlineExceeded", "StuckTransition"}, (
-                "the reason depends on which controller reconciles first"
-            )
-            assert is_off_and_idle(cluster)
-            assert cluster.commands() == ["on", "off"]
+        assert cluster.phase(claim) == "ready"
+        assert cluster.slot().status.phase == "ready"
+        assert cluster.commands() == ["on"]
 
     @pytest.mark.parametrize(("fail_request", "minutes"), [(read_only, 10), (unreachable, 60)])
     def test_ready_machine_stays_ready(self, cluster, fail_request, minutes):
