@@ -160,7 +160,8 @@ def test_a_release_adopts_running_machines_and_keeps_the_others_wakeable(world, 
         assert "manifests migrate" in rejected.stderr
         migration.run(APPLY)
         pool.until("each slot has a status", lambda: all(pool.slot(name).status.display_status for name in machines))
-        assert draining in migration.run(STATUS)
+        pool.until("the adoption is announced", lambda: "would adopt" in migration.run(STATUS))
+        assert "power off" not in migration.run(STATUS)
         migration.run(CLAIM.replace("MACHINE", ready))
         assert claims() == {ready: ("Manual", "pending")}
     assert migration.run(f"kubectl get secrets -n {POOLS_NAMESPACE} -o name").split() == ["secret/bmc"]
@@ -178,6 +179,10 @@ def test_a_release_adopts_running_machines_and_keeps_the_others_wakeable(world, 
     assert "403)" not in world.log()
 
     if with_helm:
+        migration.run(f"kubectl cordon node-{asleep}")
+        migration.run(f"kubectl taint node node-{asleep} {names.TAINT_TO_BE_DELETED}=0:NoSchedule")
         migration.run(f"kubectl delete pod --all -n {OPERATOR_NAMESPACE}\n" + ROLL_BACK.replace("REVISION", "1"))
         assert migration.run("kubectl get deployments -A -o name").split() == [f"deployment.apps/{PREVIOUS_MANAGER}"]
+        assert nodes() == uncordoned
+        assert names.TAINT_TO_BE_DELETED not in migration.run(f"kubectl get node node-{asleep} -o yaml")
     assert [len(world.commands(machine)) for machine in machines] == [0, 0, 1, 0]

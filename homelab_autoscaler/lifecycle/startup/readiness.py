@@ -112,10 +112,9 @@ def check(
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
     deadline = max(registered_at, _reused_node_due_at(deps.settings, snapshot, claim, start, extra_seconds)) + timeout
-    if found_machine_running(snapshot):
+    # A process that has just started may find the timeout expired, but must still be able to retry a failed write.
+    if found_machine_running(snapshot) or (is_about_to_pass(snapshot) and not deps.denials.is_warmed_up):
         deadline = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # Only the time of the next check.
-    elif is_about_to_pass(snapshot) and not deps.denials.is_warmed_up:
-        deadline = max(deadline, deps.after_retry_interval(snapshot.now))  # A new process may retry a failed write.
     can_retry = snapshot.now < deadline
 
     # Label the Node, unless it belongs to a slot in another namespace or is another slot's machine.

@@ -86,7 +86,7 @@ class CapiObjects:
 
 def describe_foreign(obj: Unstructured, scheduled_machine: ScheduledMachine) -> str:
     """Return the problem and its fix for an object that has the name of a part, but not the annotation."""
-    fix = "Delete it, or give the ScheduledMachine another name"
+    fix = "Give the ScheduledMachine another name, or delete that object if its machine is no longer needed"
     if any(owner.uid == scheduled_machine.uid for owner in obj.metadata.owner_references):
         fix = "If 5-Spot created it, adopt it as described in docs/integrations/migrate-from-5-spot.md"
     return f'{obj.resource.kind} "{obj.name}" already exists and does not belong to this ScheduledMachine. {fix}'
