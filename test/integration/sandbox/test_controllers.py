@@ -410,6 +410,9 @@ def test_deployment_converges_despite_api_faults(title):
         world.plane.server.faults.add(FAULTS[title])
         await retry(lambda: world.create(DEPLOYMENTS, deployment(3)), world)
         await retry(lambda: wait_until_available(world, 3), world)
+        # As in Kubernetes, a lost reply to a create can briefly cause an extra pod.
+        await world.advance(60)
+        assert len(await retry(lambda: world.items(PODS), world)) == 3
         owner = await retry(lambda: get_or_none(world, DEPLOYMENTS, "web"), world)
         assert owner is not None
         await retry(lambda: delete(world, DEPLOYMENTS, "web"), world)
@@ -418,8 +421,6 @@ def test_deployment_converges_despite_api_faults(title):
             return not await world.items(PODS) and not await world.items(REPLICA_SETS)
 
         await retry(lambda: world.eventually(empty, "everything is gone", within=120), world)
-        created = [write for write in world.plane.server.writes if write.resource == "pods" and write.type == "ADDED"]
-        assert len(created) == 3
 
     run(scenario, "n1")
 
