@@ -124,7 +124,7 @@ def test_accepted_pod_spec_builds_valid_job_regardless_of_other_slots(api):
         )
     )
 
-    @settings(max_examples=60, deadline=None)
+    @settings(max_examples=150, deadline=None)
     @given(st.one_of(st.just("w1"), NAMES), pod_specs, pod_specs, pod_specs)
     def check(node, startup, shutdown, reclaim):
         spec = {
@@ -196,7 +196,7 @@ def test_accepted_driver_config_builds_valid_job(api):
     numbers = itertools.count()
     accepted_count = itertools.count()
 
-    @settings(max_examples=60, deadline=None)
+    @settings(max_examples=150, deadline=None)
     @given(
         BMCS,
         BMCS,
