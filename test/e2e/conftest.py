@@ -88,10 +88,14 @@ class LocalCluster:
     def kubectl(self, *arguments, check=True, stdin=None):
         return self.run(kubectl(), *arguments, check=check, stdin=stdin)
 
+    def cli_process(self, *arguments, check=True):
+        """Run a command as a process. Unlike with `cli`, its output includes everything that it logs."""
+        return self.run(sys.executable, "-m", "homelab_autoscaler.cli", *arguments, check=check)
+
     def cli(self, *arguments, check=True):
         """Run a command in this process, which saves its imports, unless it installs signal handlers."""
         if arguments[0] == "manager" or arguments[:2] == ("power", "test"):
-            return self.run(sys.executable, "-m", "homelab_autoscaler.cli", *arguments, check=check)
+            return self.cli_process(*arguments, check=check)
         stdout, stderr = io.StringIO(), io.StringIO()
         with pytest.MonkeyPatch.context() as patch, redirect_stdout(stdout), redirect_stderr(stderr):
             patch.setenv("KUBECONFIG", self.place["kubeconfig"])

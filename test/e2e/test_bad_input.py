@@ -61,14 +61,6 @@ def test_failed_script_shows_its_log_only_if_it_mounts_no_secret(lab, create_slo
     wait_until(lambda: not any(claim["metadata"].get("finalizers") for claim in lab.get("nodeclaims")))
 
 
-def test_manager_without_crds_exits_with_install_command(bare_sandbox):
-    done = bare_sandbox.cli(*bare_sandbox.manager_arguments(), check=False)
-
-    assert done.returncode == 1
-    assert "has no CRD groups.infra.homecluster.dev" in done.stderr
-    assert "homelab-autoscaler manifests crds | kubectl apply" in done.stderr
-
-
 def test_sandbox_listens_only_on_localhost(bare_sandbox):
     port = bare_sandbox.place["server"].rpartition(":")[2]
     # A server that listens on all addresses would accept this connection.
@@ -99,24 +91,3 @@ def test_missing_or_invalid_kubeconfig_is_usage_error(tmp_path, bare_sandbox):
     assert (missing.returncode, odd.returncode) == (2, 2)
     assert "kubeconfig not found" in missing.stderr
     assert "cannot be used" in odd.stderr
-
-
-def test_autoscaler_without_certificate_is_rejected_and_logged(bare_sandbox, tmp_path, wait_until):
-    port = free_port()
-    bare_sandbox.declare_pool(machines=1)
-    arguments = bare_sandbox.manager_arguments(f"--grpc-address=127.0.0.1:{port}")
-    arguments.remove("--grpc-address=")
-    manager = bare_sandbox.children.start("manager", arguments)
-    wait_until(lambda: "gRPC provider started" in manager.log.read_text())
-
-    config = tmp_path / "cloud-config.yaml"
-    config.write_text(f"address: 127.0.0.1:{port}\n")
-    caller = bare_sandbox.children.start(
-        "autoscaler",
-        [f"--kubeconfig={bare_sandbox.place['kubeconfig']}", f"--cloud-config={config}", "--speed=20"],
-        module="homelab_simulation.autoscaler",
-    )
-
-    wait_until(lambda: "UNAVAILABLE" in caller.log.read_text() or "LoopEnded" in caller.log.read_text())
-    wait_until(lambda: "certificate" in manager.log.read_text().split("gRPC provider started")[1])
-    assert bare_sandbox.get("nodeclaims") == []

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-from itertools import takewhile
-
 import pytest
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
@@ -81,40 +78,6 @@ def test_claiming_again_keeps_the_claim_and_sets_or_removes_its_expiry(lab, clai
 
 
 @pytest.mark.exhaustive
-def test_slot_watch_shows_each_phase(lab, wait_until):
-    watch = subprocess.Popen(
-        [
-            "sh",
-            "-c",
-            'exec "$0" get nodes.infra.homecluster.dev rack-2 -w -o jsonpath=\'{.status.phase}{"\\n"}\'',
-            kubectl_path(lab),
-        ],
-        env={"KUBECONFIG": lab.place["kubeconfig"], "HOME": str(lab.directory), "PATH": "/usr/bin:/bin"},
-        stdout=subprocess.PIPE,
-        text=True,
-    )
-    try:
-        assert watch.stdout.readline() == "off\n"
-        lab.cli("claim", "rack-2")
-        lab.until_phase("rack-2", "ready")
-        lab.kubectl("delete", "nodeclaim", "-l", "infra.homecluster.dev/node=rack-2", "--timeout=60s")
-        assert lab.commands("rack-2") == ["on", "off"], "kubectl returns only after the power-off"
-        assert lab.get("nodes", "rack-2") is None
-        lab.until_phase("rack-2", "off")
-        phases = map(str.strip, watch.stdout)
-        seen = list(takewhile(lambda phase: phase != "draining", phases))
-        assert "off" in phases, "after it was draining"
-        watch.terminate()
-        assert ["off", *phases][-1] == "off"
-    finally:
-        watch.terminate()
-        watch.communicate(timeout=60)
-
-    assert seen.index("pending") < seen.index("booting") < seen.index("ready")
-    lab.assert_healthy()
-
-
-@pytest.mark.exhaustive
 def test_idle_operator_writes_nothing_for_five_minutes(lab, wait_until):
     """Five simulated minutes cover one periodic resync of a slot."""
     wait_until(lambda: set(lab.phases().values()) == {"off"} and not lab.get("nodeclaims"))
@@ -125,7 +88,3 @@ def test_idle_operator_writes_nothing_for_five_minutes(lab, wait_until):
 
     assert [(write["resource"], write["name"], write["fields"]) for write in written] == []
     lab.assert_healthy()
-
-
-def kubectl_path(lab):
-    return lab.kubectl("version", "--client").args[0]

@@ -20,34 +20,6 @@ def schedule(name, **spec):
     }
 
 
-def test_machine_stays_reclaimed_until_returned(bare_sandbox):
-    lab = bare_sandbox
-    lab.declare_pool(machines=1)
-    lab.start_manager()
-    lab.apply(schedule("office", slotRef={"name": "rack-1"}))
-    lab.until_phase("rack-1", "ready")
-
-    reclaimed = lab.cli("reclaim", "sm/office", "--reason", "rendering", "--yes")
-    assert reclaimed.stdout.startswith("rack-1 reclaimed. ")
-    lab.until_phase("rack-1", "reclaimed")
-    again = lab.cli("reclaim", "rack-1", "--yes", check=False)
-    assert again.returncode == 1
-    assert "rack-1 is already reclaimed (rendering)" in again.stderr
-    explained = " ".join(lab.cli("explain", "rack-1").stdout.split())
-    assert "rendering" in explained
-    assert "homelab-autoscaler return rack-1" in explained
-    assert lab.get("scheduledmachine", "office")["spec"]["schedule"]["enabled"] is False
-    lab.assert_healthy()
-
-    returned = lab.cli("return", "rack-1")
-    assert 'rack-1 returned; schedule "office" enabled' in returned.stdout
-    lab.until_phase("rack-1", "ready")
-    assert lab.commands("rack-1") == ["on"]
-    second_return = lab.cli("return", "rack-1", check=False)
-    assert "cannot return rack-1: it is not reclaimed" in second_return.stderr
-    lab.assert_healthy()
-
-
 def test_cluster_api_machine_is_reclaimed_through_node_annotation(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)

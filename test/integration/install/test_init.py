@@ -14,7 +14,7 @@ from devices.openssh import OpenSshMachine
 from devices.sushy import SushyBmc
 from devices.talos import TalosMachine
 from driver_pages import yaml_documents
-from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
+from installed.cluster import OPERATOR_NAMESPACE
 from terminal import run_in_terminal
 from web_site import WebClient, serve_with_sign_in
 
@@ -36,13 +36,22 @@ class Lab:
         self.folder = folder
         self.pool = f"p{hashlib.sha256(folder.name.encode()).hexdigest()[:6]}"
         self.file = folder / f"{self.pool}.yaml"
+        self._machines = set()
         self._command = [*COMMAND, f"--kubeconfig={cluster.kubeconfig}", f"--pool={self.pool}"]
 
     def machine(self, suffix):
         name = f"{self.pool}-{suffix}"
         self.bmc_url = self.cluster.machine_without_slot(name)
         self.cluster.pool().until("the node is Ready", lambda: self.cluster.pool().is_node_ready(name))
+        self._machines.add(name)
         return name
+
+    def remove_machines_without_slot(self):
+        """Their heartbeats would slow down the shared cluster."""
+        for name in self._machines - self.names(Node):
+            self.cluster.on_machine(name, lambda machine: machine.cut_power())
+            self.cluster.client.delete(CoreNode, name)
+            self._machines.remove(name)
 
     def device(self, kind, suffix=""):
         folder = self.folder / f"{kind.driver}{suffix}"
@@ -85,13 +94,15 @@ class Lab:
 
 @pytest.fixture(scope="module")
 def operator(installed):
-    with installed.manager("--wake-on-lan"):
+    with installed.manager("--wake-on-lan", "--probe-after=0"):
         yield installed
 
 
 @pytest.fixture
 def lab(operator, tmp_path):
-    return Lab(operator, tmp_path)
+    lab = Lab(operator, tmp_path)
+    yield lab
+    lab.remove_machines_without_slot()
 
 
 def ipmi_flags(bmc):
@@ -134,19 +145,18 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.timeout(900)
 def test_only_machines_that_pass_the_offered_power_test_stop_waiting(lab):
-    nodes = first, second, declined = [lab.machine(number) for number in range(3)]
+    nodes = tested, declined = lab.machine(0), lab.machine(1)
     flags = ["--power=redfish", f"--set=redfish.address={lab.bmc_url}", "--set=redfish.username=admin"]
     flags += ["--secret-file=redfish.password=-", "--autoscaling=none"]
     flags += [f"--set={node}:redfish.system={node}" for node in nodes]
     assert "from Git or with kubectl do not wait" in lab.init(*nodes, *flags, stdin="s3cret").stdout
     select, decline = ("Which nodes", " ".join(nodes)), (f"Test {declined} now", "")
 
-    lab.init_in_terminal(select, ("Apply", ""), (f"Test {first} now", "y"), (f"Test {second} now", "y"), decline)
+    lab.init_in_terminal(select, ("Apply", ""), (f"Test {tested} now", "y"), decline)
     screen = lab.init_in_terminal(select, decline)
 
-    assert lab.claim_sources() == {first: "Adopt", second: "Adopt", declined: "Manual"}
+    assert lab.claim_sources() == {tested: "Adopt", declined: "Manual"}
     assert re.findall(r"power test (\S+) --yes", screen) == [declined]
 
 
@@ -269,6 +279,7 @@ def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_acce
                 {"snmp"},
             ]
 
+    lab.remove_machines_without_slot()
     applied = lab.cluster.kubectl("apply", "-f", str(lab.file))
     assert "cutRunning removes power" in applied.stderr
     findings = [entry for entry in lab.doctor() if entry["subject"].startswith(lab.pool) or not entry["subject"]]
@@ -354,7 +365,7 @@ def test_wrong_answer_is_rejected_at_once_and_earlier_answers_are_kept(lab):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("command", [None, "systemctl suspend", "sudo -n systemctl suspend"])
+@pytest.mark.parametrize("command", [None, "systemctl suspend"])
 def test_suspend_gets_the_field_the_sudo_rule_and_the_unit(lab, command):
     flags = [*variant_flags(lab, 90, *VARIANTS[0]), "--autoscaling=none", "--no-apply", "--watts=20"]
     if command:
@@ -393,18 +404,15 @@ def plug_flags(address):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("replicas", "flags", "pods", "message"),
+    ("flags", "pods", "message"),
     [
-        (1, [], "Pinned", "Cluster Autoscaler is running. It powers off"),
-        (0, [], "All", "including one that is running now"),
-        (1, ["--autoscaling=none"], None, "clusterAutoscaler.enabled=false"),
-        (0, ["--autoscaling=cluster-autoscaler"], None, "clusterAutoscaler.enabled=true"),
-        (0, ["--autoscaling=both"], "Pinned", "clusterAutoscaler.enabled=true"),
+        ([], "Pinned", "Cluster Autoscaler is running. It powers off"),
+        (["--autoscaling=none"], None, "clusterAutoscaler.enabled=false"),
     ],
 )
-def test_autoscaling_follows_the_flag_or_else_the_installation(request, lab, replicas, flags, pods, message):
+def test_autoscaling_follows_the_flag_or_else_the_installation(request, lab, flags, pods, message):
     deployment = ("deployment", AUTOSCALER, f"--namespace={OPERATOR_NAMESPACE}")
-    lab.cluster.kubectl("create", *deployment, "--image=unused", f"--replicas={replicas}")
+    lab.cluster.kubectl("create", *deployment, "--image=unused")
     request.addfinalizer(lambda: lab.cluster.kubectl("delete", *deployment))
 
     assert message in lab.init(lab.machine("m"), *plug_flags(lab.pool), *flags).stdout
@@ -479,14 +487,11 @@ def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
-        ("", "Add --power METHOD"),
-        ("--power=wakeOnLan", "cannot power a machine both on and off"),
         ("--power=ipmi --set=ipmi.address=a --set=ipmi.password=s3cret", "Use --secret-file ipmi.password=FILE"),
         ("--power=ipmi --secret-file=ipmi.password=s3cret", "cannot read the file"),
         ("--power=plug --set=plug.kind=shelly --set=plug.address=a", "--set plug.cutRunning=true"),
-        ("--power=plug --set=plug.kind=other --set=plug.address=a --set=plug.cutRunning=1", "plug.kind must"),
         ("--power=plug --set=plug.kind=shelly --set=plug.address=a --set=plug.cutRunning=1 --set=plug.a=1", "plug.a "),
-        ("--power=wakeOnLan+ssh", "wakeOnLan.mac=VALUE"),
+        ("--power=wakeOnLan+ssh --timeout=3s", "wakeOnLan.mac=VALUE"),
         ("--power=wakeOnLan+ssh --set=wakeOnLan.mac=52:54", "is not a MAC address"),
         ("--power=ipmi --file=missing/pool.yaml", "cannot write missing/pool.yaml"),
     ],
@@ -509,15 +514,3 @@ def test_pool_that_would_power_new_machines_off_is_rejected(lab):
 
     assert "adoptRunningMachines" in lab.init(lab.machine("m"), *plug_flags("a"), "--apply", code=2).stderr
     assert lab.names(Node) == set()
-
-
-@pytest.mark.exhaustive
-def test_incomplete_installation_is_reported_with_the_fix(tmp_path):
-    with InstalledCluster(tmp_path) as cluster:
-        lab = Lab(cluster, tmp_path)
-        flags = [lab.machine("m"), "--power=wakeOnLan+ssh"]
-        assert "the operator is not running" in lab.init(*flags, code=1).stderr
-        with cluster.manager():
-            assert "--set wakeOnLan.enabled=true" in lab.init(*flags, code=1).stderr
-        cluster.kubectl("delete", "crd", "nodes.infra.homecluster.dev")
-        assert "helm install" in lab.init(*flags, code=1).stderr

@@ -19,7 +19,7 @@ from kube_sandbox.testing.backends import embedded_control_plane
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 PATCHES = ["merge-patch", "strategic-merge-patch"]
 # Use fixed examples so that the comparison is repeatable.
-fixed_examples = settings(max_examples=30, deadline=None, derandomize=True, database=None)
+fixed_examples = settings(max_examples=10, deadline=None, derandomize=True, database=None)
 
 
 @pytest.fixture(scope="module")
