@@ -1,4 +1,4 @@
-"""The `reclaim` and `return` commands."""
+"""The `reclaim` and `return` commands for a Cluster API machine."""
 
 from __future__ import annotations
 
