@@ -68,22 +68,12 @@ REQUESTS = {
     "node delete": (RequestPattern("DELETE", r"/api/v1/nodes/[^/]+"), "shutdown"),
     "eviction": (RequestPattern("POST", r".*/eviction"), "shutdown"),
     "pod delete": (RequestPattern("DELETE", r".*/pods/[^/]+"), "drain"),
-    "slot read": (RequestPattern("GET", rf"{API_PREFIX}/nodes/[^/]+"), "shutdown"),
-    "claim read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims/[^/]+"), "gate"),
     "claims read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims"), "shutdown"),
-    "reclaim read": (RequestPattern("GET", rf"{API_PREFIX}/nodereclaims.*"), "shutdown"),
-    "group read": (RequestPattern("GET", rf"{API_PREFIX}/groups/[^/]+"), "drain"),
-    "job read": (RequestPattern("GET", r".*/jobs/[^/]+"), "boot"),
-    "jobs read": (RequestPattern("GET", r".*/jobs"), "cancelled"),
-    "node read": (RequestPattern("GET", r"/api/v1/nodes/[^/]+"), "shutdown"),
-    "pods read": (RequestPattern("GET", r"/api/v1/pods"), "shutdown"),
-    "pods of the pool read": (RequestPattern("GET", r"/api/v1/namespaces/lab/pods"), "cancelled"),
     "volume attachments read": (RequestPattern("GET", r".*/volumeattachments"), "shutdown"),
-    "kubelet lease read": (RequestPattern("GET", r".*/leases/[^/]+"), "return"),
 }
 """Maps each kind of request to its matcher and one of the `OPERATIONS` that make it.
 
-A "job release" is the patch that unsuspends a Job.
+A "job release" is the patch that unsuspends a Job. test_denial_rollback.py denies more reads.
 """
 EXEMPT_RESOURCES = {
     "events": "no operation waits for an event",

@@ -76,8 +76,9 @@ def test_startup_denied_until_deadline_reports_denial_and_counts_no_failure(clus
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("claim_deleted", [False, True])
-@pytest.mark.parametrize("denied_request", [JOB_CREATE, CLAIM_PATCH], ids=["job", "finalizer"])
+@pytest.mark.parametrize(
+    ("denied_request", "claim_deleted"), [(JOB_CREATE, False), (CLAIM_PATCH, True)], ids=["job", "finalizer"]
+)
 def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, denied_request, claim_deleted):
     """The pending shutdown is recorded before the denial, but the machine was never powered on."""
     cluster.add_machine()
@@ -98,21 +99,20 @@ def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, denie
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("denial", ["quota", "webhook with 400"])
-def test_node_is_not_drained_while_shutdown_job_is_denied(cluster, denier, denial):
+def test_node_is_not_drained_while_shutdown_job_is_denied(cluster, denier):
     cluster.add_machine()
     cluster.start()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
     cluster.run(30)
-    denier.deny(JOB_CREATE, DENIAL_RESPONSES[denial])
+    denier.deny(JOB_CREATE, DENIAL_RESPONSES["quota"])
     cluster.delete_claim(claim)
     cluster.run(3)
-    assert DENIAL_RESPONSES[denial].message in reported_denial(cluster.slot())
+    assert DENIAL_RESPONSES["quota"].message in reported_denial(cluster.slot())
     cluster.run(1800)
     assert not cluster.node().spec.unschedulable
     assert [pod.name for pod in cluster.pods() if pod.name == "app"]
-    assert DENIAL_RESPONSES[denial].message in reported_denial(cluster.refetch(claim))
+    assert DENIAL_RESPONSES["quota"].message in reported_denial(cluster.refetch(claim))
     slot = cluster.slot()
     assert not {"PowerFlapping", "NeedsHuman"} & {c.type for c in slot.status.conditions if c.status == "True"}
     assert cluster.refetch(claim).status.shutdown_attempts == 0

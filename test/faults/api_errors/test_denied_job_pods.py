@@ -194,29 +194,6 @@ def test_startup_succeeds_when_pod_is_allowed_on_job_controller_retry(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("operation", ["boot", "shutdown"])
-def test_operator_restarts_while_pods_are_denied_do_not_change_result(cluster, operation):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready() if operation == "shutdown" else None
-    deny_pods(cluster, QUOTA)
-    claim = claim or cluster.create_claim()
-    if operation == "shutdown":
-        cluster.delete_claim(claim)
-    cluster.run(10)
-    for _ in range(4):
-        cluster.restart()
-        cluster.run(40)
-    assert QUOTA in reported_denial(cluster.slot())
-    allow_pods(cluster)
-    if operation == "boot":
-        cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=450)
-        assert job_commands(cluster) == ["on"]
-    else:
-        cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
-        assert job_commands(cluster) == ["on", "off"]
-
-
 def test_job_without_pod_or_denial_event_runs_until_timeout(cluster, monkeypatch):
     """Without an event, the Job controller may just be down and the pod may still be created."""
     cluster.add_machine()

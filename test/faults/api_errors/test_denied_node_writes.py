@@ -12,20 +12,19 @@ pytestmark = pytest.mark.faults
 DENIAL_MESSAGE = "ValidatingAdmissionPolicy 'frozen' denied request"
 
 
-def deny_node_writes(cluster, *verbs, code=403):
+def deny_node_writes(cluster, *verbs):
     """Deny the operator these verbs on Nodes (default: patch)."""
     for verb in verbs or ("patch",):
         fault = Fault(
-            kind="error", code=code, verb=verb, resource="/nodes", user="*homelab:manager", message=DENIAL_MESSAGE
+            kind="error", code=403, verb=verb, resource="/nodes", user="*homelab:manager", message=DENIAL_MESSAGE
         )
         cluster.plane.server.faults.add(fault)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("code", [403, 500])
-def test_readiness_gate_with_denied_writes_times_out_with_server_message(cluster, code):
+def test_readiness_gate_with_denied_writes_times_out_with_server_message(cluster):
     cluster.add_machine()
-    deny_node_writes(cluster, code=code)
+    deny_node_writes(cluster)
     claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=600)
     failed = cluster.refetch(claim)

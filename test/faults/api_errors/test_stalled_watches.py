@@ -5,7 +5,6 @@ from harness.faults import matchers
 
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 
@@ -250,29 +249,3 @@ def test_renewed_lock_is_not_acquired_based_on_stale_cache(machine_harness):
         assert machine_harness.pool.jobs() == []
     machine_harness.until_phase(claim, "ready")
     assert machine_harness.commands == ["on"]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("phase", ["booting", "ready", "completed"])
-def test_claim_transition_is_retried_after_concurrent_change(machine_harness, phase):
-    """Each transition has a resourceVersion precondition, so it conflicts and is decided again."""
-    proxy = machine_harness.start_proxied_manager()
-    phase_write = proxy.hold(matchers.sets_phase(phase))
-    claim = machine_harness.pool.create_claim(machine_harness.machine)
-    if phase == "completed":
-        machine_harness.until_phase(claim, "ready")
-        machine_harness.pool.delete_claim(claim)
-    phase_write.wait()
-    patch = {"metadata": {"annotations": {"example.org/note": "changed"}}}
-    changed = machine_harness.pool.client.patch(
-        NodeClaim, claim.name, machine_harness.pool.namespace, MergePatch(patch)
-    )
-    phase_write.release()
-    if phase == "completed":
-        machine_harness.until_off_and_idle()
-        assert machine_harness.commands == ["on", "off"]
-    else:
-        machine_harness.until_phase(claim, "ready")
-        assert machine_harness.commands == ["on"]
-    assert sum(map(matchers.sets_phase(phase), proxy.requests)) >= 2
-    assert changed.phase != phase

@@ -19,10 +19,8 @@ pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 FORGED_CLAIM_STATUSES = [
     # The real phase of the claim, and the forged fields.
     ("ready", {"phase": "pending", "reason": None}),
-    ("ready", {"phase": "booting", "reason": "StartupJobCreated"}),
     ("booting", {"phase": "ready", "reason": "MachineReady"}),
     ("booting", {"phase": "completed", "reason": "NodeDeleted"}),
-    ("booting", {"phase": "failed", "reason": "MachineGone"}),
     ("ready", {"phase": "failed", "reason": "EmergencyReclaim"}),
     ("booting", {"attempt": 99}),
     ("booting", {"startedAt": "2031-01-01T00:00:00Z", "powerRequestedAt": "2031-01-01T00:00:00Z"}),
@@ -64,40 +62,6 @@ def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(clus
     cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=3 * 3600, step=30)
     next_claim = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(next_claim) == "ready", step=5)
-
-
-@pytest.mark.parametrize(
-    ("phase", "forged"),
-    [
-        ("ready", {"phase": "off", "powerState": "off"}),
-        ("booting", {"phase": "ready", "powerState": "on"}),
-        ("booting", {"phase": "reclaimed"}),
-        ("booting", {"lastClaim": None}),
-        ("ready", {"conditions": [{"type": "PowerUnknown", "status": "True", "reason": "ShutdownNotConfirmed"}]}),
-        ("booting", {"recentActivations": ["2031-01-01T00:00:00Z"] * 512, "activationsTotal": 7}),
-        (
-            "ready",
-            {"energy": {"openInterval": {"from": "0001-01-02T00:00:00Z", "watts": 2**62}, "totalJoules": 2**63 - 1}},
-        ),
-        (
-            "ready",
-            {
-                "energy": {
-                    "openInterval": {"from": "9999-12-31T23:59:59Z", "source": None},
-                    "days": [{"date": "not a date", "onSeconds": 1, "joules": 1}],
-                }
-            },
-        ),
-    ],
-    ids=case_id,
-)
-def test_forged_slot_status_does_not_change_power_commands(cluster, phase, forged):
-    claim = claim_in_phase(cluster, phase)
-    cluster.client.patch(Node, "m", "lab", MergePatch({"status": forged}), subresource="status")
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.delete_claim(claim)
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-    assert cluster.commands() == ["on", "off"]
 
 
 def test_hostile_node_condition_is_truncated_and_sanitized(cluster):

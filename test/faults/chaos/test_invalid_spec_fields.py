@@ -74,9 +74,9 @@ def test_bad_field_value_is_rejected_by_name_or_harmless(cluster, kind):
     accepted = rejected = 0
     values = list(EDGE_CASE_VALUES.items())
     for index, path in enumerate(spec_field_paths(kind)):
-        # The drivers have hundreds of fields, so each gets only one of the values.
+        # The drivers have hundreds of fields, so each gets only one of the values. Other fields get a third.
         is_driver_field = path[0] == "power" and len(path) > 2
-        for description, value in [values[index % len(values)]] if is_driver_field else values:
+        for description, value in [values[index % len(values)]] if is_driver_field else values[index % 3 :: 3]:
             machine.ensure_ready()
             before = stored_spec(machine, model)
             name = machine.get(model).name

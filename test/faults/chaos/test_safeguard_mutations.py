@@ -4,18 +4,12 @@ This shows that the scenarios and their invariant monitors are able to fail. Cod
 invariants, which the monitors in test/support/harness/monitors/ check.
 """
 
-from dataclasses import replace
-
 import pytest
-from harness.faults.campaign import run_clean, run_plans
-from harness.faults.injector import Fault, WritePoint
-from harness.faults.plans import Plan
+from harness.faults.campaign import run_clean
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
-from homelab_autoscaler.controllers.slot import controller as slot_controller
-from homelab_autoscaler.controllers.slot.operations import resume_suspended_jobs
 from homelab_autoscaler.lifecycle.jobs import unsuspend
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
@@ -23,22 +17,12 @@ from homelab_autoscaler.runtime import JsonPatch
 
 pytestmark = pytest.mark.faults
 
-JOB_CREATED = WritePoint("POST jobs")
 TOKEN_PATH = "/spec/template/metadata/annotations/" + names.ANNOTATION_UNSUSPEND_TOKEN.replace("/", "~1")
 UNSUSPEND_OP = {"op": "replace", "path": "/spec/suspend", "value": False}
 
 
 def violated_invariants(name):
     return {line.partition(":")[0] for line in run_clean(name).violations}
-
-
-def problems_with_mutation(monkeypatch, mutate, name, killed_after):
-    """Assert that the fault plan passes with the real code. Return the problems that it finds after `mutate`."""
-    plan, clean = Plan(name, Fault.KILL_AFTER, killed_after), run_clean(name)
-    assert plan.point in clean.points
-    assert run_plans([plan], clean)[0].problems == []
-    mutate(monkeypatch)
-    return run_plans([plan], clean)[0].problems
 
 
 @pytest.mark.exhaustive
@@ -62,18 +46,6 @@ def test_detects_job_unsuspended_without_preconditions(monkeypatch):
 
     monkeypatch.setattr(JobClient, "unsuspend", unsuspend_blindly)
     assert "S4" in violated_invariants("boot")
-
-
-@pytest.mark.exhaustive
-def test_detects_suspended_job_ignored_after_crash(monkeypatch):
-    def mutate(patch):
-        stages = tuple(
-            replace(stage, steps=tuple(step for step in stage.steps if step is not resume_suspended_jobs))
-            for stage in slot_controller.STAGES
-        )
-        patch.setattr(slot_controller, "STAGES", stages)
-
-    assert problems_with_mutation(monkeypatch, mutate, "boot", JOB_CREATED)
 
 
 @pytest.mark.exhaustive

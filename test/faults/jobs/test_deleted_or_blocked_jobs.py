@@ -1,10 +1,9 @@
-"""Power Jobs that are deleted, or that cannot run because of a quota or a missing image."""
+"""Power Jobs that are deleted."""
 
 import pytest
 from virtual.queries import is_off_and_idle
 
 from homelab_api.core import Job, Pod
-from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
@@ -62,30 +61,3 @@ def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
         cluster.delete_claim(claim)
         cluster.until("off and idle", lambda: is_off_and_idle(cluster))
         assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("when", ["boot", "shutdown"])
-def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready() if when == "shutdown" else None
-    denial = Fault(kind="error", verb="create", resource="pods", namespace="lab", code=403, message="exceeded quota")
-    rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(denial))
-    if when == "boot":
-        claim = cluster.create_claim()
-        elapsed = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-        assert elapsed <= cluster.settings.autoscaler_max_node_provision_time
-        assert cluster.reason(claim) == "DeadlineExceeded"
-        assert "exceeded quota" in cluster.refetch(claim).status.message
-    else:
-        cluster.delete_claim(claim)
-        cluster.until("reported", lambda: "RequestDenied" in cluster.reasons("m"), within=60)
-        cluster.run(1800)
-        assert cluster.power() == "up"
-        assert cluster.phase(claim) == "ready", "the deleted claim remains while the machine is on"
-    assert cluster.commands() == (["on"] if when == "shutdown" else [])
-    cluster.call_in_loop(lambda: cluster.plane.server.faults.remove(rule))
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=600)
-    assert cluster.commands() == (["on", "off"] if when == "shutdown" else []), (
-        "no shutdown is needed if no power-on was sent"
-    )

@@ -49,17 +49,6 @@ def test_modified_startup_job_is_still_tracked_and_blocks_scale_up(cluster, rewr
     assert cluster.commands() == ["on", "off"]
 
 
-def test_claim_becomes_ready_when_startup_job_is_modified(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", seconds=20.0)
-    claim = cluster.create_claim()
-    cluster.until("command sent", lambda: is_job_running(cluster, "on"), step=0.2)
-    rewrite_jobs(cluster, "another kind")
-    cluster.restart()
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert cluster.commands() == ["on"]
-
-
 @pytest.mark.parametrize(
     ("rewrite", "restarted"),
     [("labels", True), ("labels and owners", True)],

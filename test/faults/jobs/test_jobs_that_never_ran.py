@@ -84,7 +84,7 @@ def test_force_deleted_running_pod_counts_as_having_run(cluster):
 @pytest.mark.exhaustive
 def test_shutdown_job_that_never_ran_leaves_power_unknown(cluster):
     """The heartbeat has stopped, but a shutdown Job that never ran cannot confirm the power-off."""
-    cluster.add_machine()
+    cluster.add_machine(slot={"shutdownPodSpec": {"image": "power", "command": ["off", "m"], "timeoutSeconds": 30}})
     claim = cluster.claim_and_wait_until_ready()
     cluster.set_power_script("off", "m", image_missing=True)
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)

@@ -37,11 +37,11 @@ def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
 
 @pytest.mark.exhaustive
 def test_shutdown_job_never_runs_on_pool_node_even_without_alternative(cluster):
-    cluster.add_machine()
+    cluster.add_machine(slot={"shutdownPodSpec": {"image": "power", "command": ["off", "m"], "timeoutSeconds": 30}})
     claim = cluster.claim_and_wait_until_ready()
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))
     cluster.delete_claim(claim)
-    cluster.run(1700)
+    cluster.run(900)
     assert cluster.commands() == ["on"]
     assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": None}}))

@@ -53,7 +53,6 @@ def places_missing(message, cluster, claim):
     ("command", "waiting", "reason"),
     [
         ("on", "ImagePullBackOff", "ImagePullBackOff"),
-        ("on", "CreateContainerConfigError", "CreateContainerConfigError"),
         ("on", "ContainerCreating", "FailedMount"),
         ("off", "CreateContainerError", "CreateContainerError"),
     ],

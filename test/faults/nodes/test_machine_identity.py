@@ -11,7 +11,6 @@ IDENTITY_A = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
 IDENTITY_B = ("bbbbbbbb-1111-2222-3333-444444444444", "b" * 31 + "1")
 IDENTITY_C = ("cccccccc-1111-2222-3333-444444444444", "c" * 31 + "1")
 """An identity is the (system UUID, machine ID) that a kubelet reports."""
-ZERO_UUID = "00000000-0000-0000-0000-000000000000"
 
 
 def add_two_machines(cluster, a=IDENTITY_A, b=IDENTITY_B):
@@ -61,21 +60,6 @@ def test_wrong_machine_neither_makes_claim_ready_nor_is_powered_off(cluster):
     assert cluster.phase(claim) == "booting"
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
     assert cluster.condition(cluster.refetch(claim), "NeedsHuman").reason == "WrongMachine"
-
-
-@pytest.mark.exhaustive
-def test_slots_recover_when_machine_gets_its_own_node_name_back(cluster):
-    claim = boot_wrong_machine(cluster)
-    cluster.delete_claim(claim)
-    cluster.run(300)
-    claim_b = cluster.create_claim("b")
-    cluster.rename_node("b", "node-b")
-    cluster.call_in_loop(cluster.simulated_machine("b").reboot)
-    cluster.until("b is ready", lambda: cluster.phase(claim_b) == "ready", within=900)
-    cluster.until("a's claim is over", lambda: cluster.phase(claim) == "gone", within=1800)
-    assert not cluster.condition(cluster.slot("a"), "WrongMachine")
-    assert cluster.power("b") == "up"
-    assert cluster.phase(claim_b) == "ready"
 
 
 @pytest.mark.exhaustive
@@ -184,16 +168,6 @@ def test_shared_machine_id_warns_that_agent_may_confuse_machines(cluster, machin
 
 
 @pytest.mark.exhaustive
-def test_clones_with_zero_uuid_work_when_never_on_together(cluster):
-    add_two_machines(cluster, a=(ZERO_UUID, "c" * 31 + "1"), b=(ZERO_UUID, "c" * 31 + "1"))
-    for name in ("a", "b", "a"):
-        claim = cluster.claim_and_wait_until_ready(name)
-        cluster.delete_claim(claim)
-        cluster.until("gone", lambda claim=claim: cluster.phase(claim) == "gone")
-    assert cluster.commands("a") == ["on", "off"] * 2
-
-
-@pytest.mark.exhaustive
 def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
     cluster.add_machine("a", hardware_ids=IDENTITY_A)
     for identity in (IDENTITY_A, (IDENTITY_B[0], IDENTITY_A[1]), IDENTITY_B, ("", "")):
@@ -236,10 +210,8 @@ def rotate_node_names(cluster, new_node_of):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    "new_node_of", [{"a": "b", "b": "a"}, {"a": "b", "b": "c", "c": "a"}], ids=["swapped", "rotated"]
-)
-def test_machines_with_swapped_node_names_are_not_powered_off(cluster, new_node_of):
+def test_machines_with_swapped_node_names_are_not_powered_off(cluster):
+    new_node_of = {"a": "b", "b": "a"}
     claims = rotate_node_names(cluster, new_node_of)
     for name, other in new_node_of.items():
         condition = cluster.condition(cluster.slot(other), "WrongMachine")

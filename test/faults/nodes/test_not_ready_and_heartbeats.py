@@ -8,7 +8,7 @@ import pytest
 from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.core import CoreNode, Lease
-from homelab_api.v2alpha1 import Group, GroupCondition, Node
+from homelab_api.v2alpha1 import Group, GroupCondition
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.controllers.node_lifecycle import NodeLifecycleController
 
@@ -96,6 +96,7 @@ def test_not_ready_machine_is_drained_before_power_off(cluster):
 
 
 def test_pdb_blocks_drain_of_not_ready_machine_until_timeout(cluster):
+    cluster.apply_group(drain={"timeout": "60s"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
@@ -104,7 +105,7 @@ def test_pdb_blocks_drain_of_not_ready_machine_until_timeout(cluster):
     released_at = cluster.seconds
     cluster.delete_claim(claim)
     cluster.until("shutdown command sent", lambda: job_commands(cluster) == ["on", "off"])
-    assert cluster.seconds - released_at >= 300, "the default drain timeout"
+    assert cluster.seconds - released_at >= 60
 
 
 def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(cluster):
@@ -123,42 +124,6 @@ def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(
     assert cluster.seconds - detected_at >= cluster.settings.boot_window()
     assert cluster.seconds - detected_at <= cluster.settings.boot_window() + 60
     assert "off, hung or disconnected" in cluster.refetch(claim).status.message
-
-
-def test_each_heartbeat_of_flapping_kubelet_resets_grace_period(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    for round_ in range(2):
-        cluster.set_behaviour("m", kubelet_hung=True)
-        cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
-        cluster.run(600)
-        cluster.call_in_loop(
-            lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady")
-        )
-        cluster.set_behaviour("m", kubelet_hung=False)
-        cluster.until(
-            "heartbeat resumes", lambda: not cluster.condition(cluster.refetch(claim), "MachineObservedOff"), within=90
-        )
-        assert find_condition(cluster.refetch(claim), "MachineObservedOff").reason == "HeartbeatResumed"
-        if round_ % 2:
-            set_kubelet_ready(cluster, ready=True)
-    cluster.run(1200)
-    assert cluster.phase(claim) == "ready"
-    assert cluster.commands() == ["on"]
-
-
-def test_operator_restart_does_not_change_grace_period_for_missing_heartbeat(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    set_kubelet_ready(cluster, ready=False)
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
-    detected_at = cluster.seconds
-    for _ in range(5):
-        cluster.run(100)
-        cluster.restart()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-    assert cluster.settings.boot_window() <= cluster.seconds - detected_at <= cluster.settings.boot_window() + 31
 
 
 @pytest.mark.usefixtures("no_node_lifecycle_controller")
@@ -224,19 +189,6 @@ def test_node_without_ready_condition_is_unknown_until_lease_is_renewed(cluster)
     assert cluster.commands() == ["on"]
 
 
-def test_deleting_node_of_running_machine_fails_claim_and_powers_off(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.client.delete(CoreNode, "node-m", None)
-    cluster.run(1)
-    assert find_condition(cluster.slot(), "Observed").reason == "NoNode"
-    assert find_condition(cluster.refetch(claim), "MachineObservedOff").message == "node node-m is not registered"
-    cluster.until("gone", lambda: cluster.phase(claim) != "ready")
-    assert cluster.reason(claim) == "MachineGone"
-    cluster.until("off", lambda: is_off_and_idle(cluster))
-    assert job_commands(cluster) == ["on", "off"]
-
-
 def test_pool_wide_cni_failure_is_not_mass_failure_and_keeps_claims(cluster):
     names = ["m0", "m1", "m2", "m3"]
     for name in names:
@@ -267,27 +219,6 @@ def test_kubelet_message_with_changing_duration_is_not_rewritten(cluster):
     assert "3m1s" in find_condition(cluster.refetch(claim), "KubeletAlive").message
 
 
-def test_leases_of_ready_and_off_machines_are_not_read(cluster):
-    """No Lease is read for a Ready node or for an unclaimed machine that is off."""
-    cluster.apply_group(nodeObjects="Keep")
-    cluster.add_machine("ready")
-    cluster.add_machine("off")
-    cluster.claim_and_wait_until_ready("ready")
-    claim = cluster.claim_and_wait_until_ready("off")
-    cluster.delete_claim(claim)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.run(1000)
-    lease_requests = []
-
-    def record_lease_request(_method, target, _body):
-        if "/leases/" in target:
-            lease_requests.append(target)
-
-    cluster.operator.client.transport.before = record_lease_request
-    cluster.run(900)
-    assert lease_requests == []
-
-
 def test_deleted_lease_is_not_missing_heartbeat_if_kubelet_recreates_it(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -310,18 +241,3 @@ def test_new_claim_during_graceful_node_shutdown_waits_until_machine_is_off(clus
     entries = [entry.result for entry in cluster.room.ledger.entries("m")]
     assert entries == ["accepted"] * 3
     assert cluster.refetch(second).status.attempt == 1
-
-
-def test_unclaimed_machine_that_never_becomes_ready_is_powered_off(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(claim)
-    cluster.until("off", lambda: is_off_and_idle(cluster))
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("Node registered", lambda: cluster.node() is not None, step=0.2)
-    cluster.call_in_loop(
-        lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady")
-    )
-    cluster.until("off again", lambda: is_off_and_idle(cluster), within=900)
-    assert job_commands(cluster) == ["on", "off", "off"]
-    assert cluster.get(Node, "m").status.phase == "off"

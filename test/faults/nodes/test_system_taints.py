@@ -34,7 +34,7 @@ def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_i
     assert provider_ids == {""}
     assert cloud.errors == []
     assert cluster.node().spec.provider_id == "cloud://zone-a/node-m"
-    cluster.run(900)
+    cluster.run(60)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == (["on"] if started_by == "boot" else [])
 

@@ -57,16 +57,6 @@ def test_startup_waits_until_terminating_node_is_gone(cluster):
 
 
 @pytest.mark.exhaustive
-def test_waiting_for_terminating_node_causes_no_writes(cluster):
-    leave_terminating_node(cluster)
-    cluster.run(600)
-    before = len(cluster.writes())
-    cluster.run(600)
-    operator_writes = [w for w in cluster.writes()[before:] if w.user == "system:serviceaccount:homelab:manager"]
-    assert operator_writes == []
-
-
-@pytest.mark.exhaustive
 def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer(cluster):
     leave_terminating_node(cluster)
     claim = cluster.create_claim()

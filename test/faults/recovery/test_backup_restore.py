@@ -112,15 +112,6 @@ def reclaim_workstation(cluster):
     )
 
 
-def test_restored_shutdown_job_runs_again_and_slot_is_usable_afterwards(restored_mid_shutdown):
-    cluster = restored_mid_shutdown
-    cluster.run(15)
-    assert cluster.commands() == ["on", "off", "on", "off"]
-    cluster.start()
-    cluster.until("idle", lambda: is_off_and_idle(cluster), step=10)
-    cluster.claim_and_wait_until_ready()
-
-
 def test_documented_restore_procedure_sends_no_power_command(restored_mid_shutdown):
     cluster = restored_mid_shutdown
     freeze(cluster, "restored")

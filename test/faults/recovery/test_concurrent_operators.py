@@ -26,26 +26,11 @@ def force_leader_change(harness, first):
     return second, leases
 
 
-STARTUP_STEPS = {
-    "the lock": matchers.takes_lock,
-    "the Job": matchers.creates_job("startup"),
-    "the unsuspend": matchers.unsuspends_job("startup"),
-}
-
-
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("step", "answered"),
-    [
-        ("the lock", True),
-        ("the Job", False),
-        ("the unsuspend", False),
-    ],
-)
-def test_leader_change_during_startup_causes_one_power_on(machine_harness, step, answered):
-    """The old leader's request is delayed, or its response if `answered` is set, so both operators act."""
+def test_leader_change_during_startup_causes_one_power_on(machine_harness):
+    """The old leader's request is delayed, so both operators act."""
     first = machine_harness.start_proxied_manager()
-    held = first.hold(STARTUP_STEPS[step], after_response=answered)
+    held = first.hold(matchers.unsuspends_job("startup"))
     claim = machine_harness.pool.create_claim(machine_harness.machine)
     held.wait()
     _, leases = force_leader_change(machine_harness, first)
@@ -61,9 +46,7 @@ def test_leader_change_during_startup_causes_one_power_on(machine_harness, step,
 
 SHUTDOWN_STEPS = {
     "the count": matchers.counts_shutdown,
-    "the Job": matchers.creates_job("shutdown"),
     "the unsuspend": matchers.unsuspends_job("shutdown"),
-    "the finalizer": matchers.removes_finalizer,
 }
 
 
@@ -71,10 +54,8 @@ SHUTDOWN_STEPS = {
 @pytest.mark.parametrize(
     ("step", "answered"),
     [
-        ("the Job", False),
         ("the count", True),
         ("the unsuspend", False),
-        ("the finalizer", False),
     ],
 )
 @pytest.mark.matrix

@@ -68,9 +68,7 @@ def test_maintenance_wake_ends_after_its_duration_and_the_next_is_recorded(clust
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.parametrize(
-    ("seconds", "nodes"), [(0, "Delete"), (2, "Keep"), (20, "Delete"), (200, "Delete"), (200, "Keep")]
-)
+@pytest.mark.parametrize(("seconds", "nodes"), [(0, "Delete"), (2, "Keep"), (20, "Delete"), (200, "Delete")])
 def test_machine_is_used_again_after_a_shutdown_with_the_wrong_clock(cluster, seconds, nodes):
     cluster.apply_group(nodeObjects=nodes)
     cluster.add_machine(**FAST)

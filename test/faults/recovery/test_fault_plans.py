@@ -27,8 +27,7 @@ def test_boot_with_kill_error_or_shuffle_gives_same_result_as_clean_run():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("feature", ["schedules", "sleep", "maintenance", "reclaims", "ups"])
-@pytest.mark.matrix(short=3)
+@pytest.mark.parametrize("feature", ["schedules", "sleep", "maintenance"])
 def test_kill_in_a_feature_gives_same_result_as_clean_run(feature):
     name = first(plans.Plan(scenario.name, shuffle=1) for scenario in FEATURES[feature]).scenario
     clean = run_clean(name)

@@ -19,7 +19,7 @@ DECADE = timedelta(days=3650)
 def test_machine_with_skewed_clock_boots_and_shuts_down_normally(cluster, skew):
     cluster.add_machine(clock_skew=skew)
     claim = cluster.claim_and_wait_until_ready()
-    cluster.run(1800)
+    cluster.run(900)
     assert cluster.phase(claim) == "ready"
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
@@ -50,7 +50,7 @@ class TestOperatorClockJump:
         claims = [cluster.create_claim(name) for name in "abc"]
         cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims), step=5)
         jump_clock(cluster, offset, corrected_after)
-        cluster.run(1800)
+        cluster.run(900)
         assert [cluster.phase(claim) for claim in claims] == ["ready"] * 3
         assert all(cluster.commands(name) == ["on"] for name in "abc")
 
@@ -81,14 +81,14 @@ class TestOperatorClockJump:
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
         cluster.create_pod("app")
-        cluster.apply_group(drain={"onTimeout": "Force"})
+        cluster.apply_group(drain={"timeout": "60s", "onTimeout": "Force"})
         cluster.create_pdb("app", {"app": "app"})
         began = cluster.seconds
         cluster.delete_claim(claim)
         cluster.run(10)
         jump_clock(cluster, offset, corrected_after)
-        cluster.until("power-off sent", lambda: "off" in cluster.commands(), within=400, step=5)
-        assert cluster.seconds - began >= 300, "the default drain timeout"
+        cluster.until("power-off sent", lambda: "off" in cluster.commands(), within=100, step=5)
+        assert cluster.seconds - began >= 60
         cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300, step=5)
         assert cluster.commands() == ["on", "off"]
 

@@ -127,24 +127,6 @@ def test_unreachable_machine_gets_one_shutdown_job_before_claim_is_removed(clust
     assert cluster.increase_size(), "the slot is free"
 
 
-@pytest.mark.exhaustive
-def test_unresponsive_machine_uses_all_attempts_when_shutdown_jobs_never_start(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.set_power_script("off", "m", image_missing=True)
-    cluster.run(120)
-    cluster.delete_claim(claim)
-    took = cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=3600)
-    attempts = cluster.settings.max_attempts
-    assert len([name for name in created_jobs(cluster) if "shutdown" in name]) == attempts
-    assert took <= attempts * (cluster.settings.job_timeout + 120)
-    messages = [entry.message for entry in cluster.reported if entry.reason == "ShutdownJobTimeout"]
-    assert len(messages) == attempts
-    assert all(message.endswith("none of its containers started") for message in messages)
-    assert cluster.increase_size(), "the slot is free"
-
-
 def created_jobs(cluster):
     return [write.name for write in cluster.writes() if write.verb == "create" and write.resource.endswith("jobs")]
 

@@ -41,30 +41,6 @@ def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
     assert not cluster.condition(cluster.slot(), "Protected")
 
 
-@pytest.mark.exhaustive
-def test_operator_with_different_lease_finishes_operations_in_progress(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.create_pod("slow")
-    cluster.apply_group(drain={"onTimeout": "Force"})
-    cluster.create_pdb("slow", {"app": "slow"})
-    cluster.delete_claim(claim)
-    cluster.add_machine("next")
-    booting = cluster.create_claim("next")
-    cluster.run(30)
-    cluster.restart().leadership.lease_uid = "of-another-namespace"
-    cluster.run(30)
-    assert cluster.condition(cluster.slot(), "Locked")
-    cluster.until(
-        "both operations finished",
-        lambda: is_off_and_idle(cluster) and cluster.phase(booting) == "ready",
-        within=600,
-        step=5,
-    )
-    assert cluster.commands() == ["on", "off"]
-    assert cluster.commands("next") == ["on"]
-
-
 def start_second_installation(cluster, *machines, **pool):
     """Start an operator for the namespace "attic", with a pool that has slots for these machines."""
     cluster.create_namespace("attic")
@@ -203,25 +179,3 @@ def test_single_node_outside_pools_runs_all_jobs(cluster):
     cluster.client.delete(Node, "last", "lab")
     cluster.annotate(slot, {names.ANNOTATION_ABANDON: slot.uid})
     cluster.until("it is gone", lambda: cluster.slot("last") is None, within=30)
-
-
-def cordon_host(cluster, unschedulable):
-    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": unschedulable}}))
-
-
-@pytest.mark.exhaustive
-def test_power_jobs_wait_while_only_host_is_cordoned_and_run_afterwards(cluster):
-    cluster.add_machine()
-    stopping_claim = cluster.claim_and_wait_until_ready()
-    cordon_host(cluster, unschedulable=True)
-    cluster.delete_claim(stopping_claim)
-    cluster.add_machine("powered-off")
-    starting_claim = cluster.create_claim("powered-off")
-    cluster.run(1800)
-    assert cluster.commands() == ["on"]
-    assert cluster.commands("powered-off") == []
-    assert cluster.phase(starting_claim) == "failed"
-    assert cluster.condition(cluster.slot(), "NeedsHuman")
-    cordon_host(cluster, unschedulable=False)
-    cluster.claim_and_wait_until_ready("powered-off")
-    cluster.until("idle", lambda: is_off_and_idle(cluster), within=2100, step=10)

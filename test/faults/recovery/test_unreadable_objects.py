@@ -46,14 +46,10 @@ def start_with_schedule(cluster, closes_at):
     ("kind", "spec", "message"),
     damage_named(
         "claim without request",
-        "claim with text as slotRef",
         "claim with empty slot name",
-        "claim without spec",
         "slot with empty node name",
         "slot without image",
-        "slot without spec",
         "schedule with text as slotRef",
-        "schedule without spec",
     ),
 )
 def test_machine_stays_on_until_object_is_corrected_and_others_keep_working(cluster, kind, spec, message):

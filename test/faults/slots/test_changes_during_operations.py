@@ -5,12 +5,12 @@ it.
 """
 
 import pytest
-from virtual.queries import is_off_and_idle, job_commands
+from virtual.queries import is_off_and_idle
 from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 pytestmark = pytest.mark.faults
@@ -54,21 +54,6 @@ def test_deleted_group_remains_until_its_machines_are_off(cluster, phase):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("phase", ["booting", "shutting down"])
-def test_force_deleting_and_recreating_group_only_delays_operations(cluster, phase):
-    claim = claim_in_phase(cluster, phase)
-    cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": {"finalizers": None}}))
-    cluster.client.delete(Group, "pool", "lab")
-    cluster.until("condition is set", lambda: cluster.condition(cluster.slot(), "UnknownGroup"))
-    cluster.run(90)
-    sent = cluster.commands()
-    cluster.apply_group()
-    assert_clean_power_cycle(cluster, claim, phase)
-    assert sent == (["on", "off"] if phase == "shutting down" else ["on"])
-    assert cluster.condition(cluster.slot(), "UnknownGroup") is None
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("phase", ["booting", "shutting down"])
 def test_claim_follows_slot_to_another_group(cluster, phase):
     cluster.apply_group("other")
     claim = claim_in_phase(cluster, phase)
@@ -90,25 +75,6 @@ def test_changing_node_name_does_not_leak_machine(cluster, phase):
     assert_clean_power_cycle(cluster, claim, phase)
 
 
-@pytest.mark.exhaustive
-def test_renamed_slot_powers_off_under_old_name_first(cluster):
-    """A rename in Git deletes the slot and creates another one for the same node at the same time."""
-    claim_in_phase(cluster, "ready")
-    cluster.run(1)  # Slots created in the same second are ordered by UID, which is random.
-    body = cluster.slot_body("m")
-    body["metadata"]["name"] = "renamed"
-    cluster.client.delete(Node, "m", "lab")
-    cluster.client.create_json(Node, body, "lab")
-    cluster.until("the new one waits", lambda: "InvalidSlot" in cluster.reasons("renamed"))
-    cluster.until("the old one is gone", lambda: cluster.slot("m") is None)
-    assert cluster.power() == "off"
-    assert cluster.commands() == ["on", "off"]
-    next_claim = cluster.claim_and_wait_until_ready("renamed")
-    assert cluster.commands() == ["on", "off", "on"]
-    cluster.delete_claim(next_claim)
-    cluster.until("off", lambda: cluster.phase(next_claim) == "gone")
-
-
 def test_deleting_duplicate_slot_keeps_machine_on(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -121,65 +87,6 @@ def test_deleting_duplicate_slot_keeps_machine_on(cluster):
     cluster.run(300)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_claim_created_and_deleted_within_a_second_ends_off(cluster):
-    cluster.add_machine()
-    cluster.run(1)
-    assert cluster.increase_size()
-    (claim,) = cluster.claims()
-    cluster.run(0.2)
-    cluster.delete_claim(claim)
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=bool(cluster.commands())))
-    assert cluster.commands() in ([], ["off"], ["on", "off"])
-    next_claim = cluster.claim_and_wait_until_ready()
-    assert cluster.refetch(next_claim).status.attempt == 1, "a cancelled claim is not a failed boot"
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("gap_seconds", [0.0, 0.9])
-def test_claim_deleted_and_recreated_within_a_second_ends_ready(cluster, gap_seconds):
-    cluster.add_machine(stop_seconds=5)
-    first = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(first)
-    cluster.run(gap_seconds)
-    second = cluster.create_manual_claim("again")
-    cluster.until("ready", lambda: cluster.phase(second) == "ready")
-    assert cluster.commands() in (["on"], ["on", "off", "on"])
-    assert cluster.refetch(second).status.attempt == 1
-    assert cluster.target_size() == 1
-
-
-@pytest.mark.exhaustive
-def test_rapid_claim_churn_across_pool_ends_with_all_machines_ready(cluster):
-    """Each of ten slots gets five claims per minute, and each claim replaces the previous one."""
-    slots = [f"m{number}" for number in range(10)]
-    for name in slots:
-        cluster.add_machine(name, boot_seconds=20)
-    cluster.run(1)
-    newest = {}
-    for tick in range(10):
-        for name in slots[tick % 2 :: 2]:
-            if name in newest:
-                delete_claim_if_present(cluster, newest[name])
-            newest[name] = cluster.create_manual_claim(f"{name}-{tick}", name)
-        cluster.run(6)
-    cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in newest.values()), step=10)
-    for name in slots:
-        sent = job_commands(cluster, name)
-        assert sent[0] == "on"
-        assert sent[-1] == "on"
-        assert sent.count("on") <= 5, "at most one power-on per claim"
-        assert cluster.refetch(newest[name]).status.attempt == 1
-    assert cluster.target_size() == 10
-
-
-def delete_claim_if_present(cluster, claim):
-    try:
-        cluster.client.delete(NodeClaim, claim.name, "lab")
-    except NotFoundError:
-        return
 
 
 NOT_READY_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}

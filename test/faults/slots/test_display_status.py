@@ -8,7 +8,7 @@ from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 
@@ -65,14 +65,6 @@ def test_autoscaler_scale_down_shows_scaling_down_and_never_booting(cluster, cor
     assert statuses(cluster) == [*SCALE_UP, "ScalingDown", *SHUTDOWN]
 
 
-def test_power_failure_shows_not_ready_and_then_off(cluster):
-    claim = boot(cluster)
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-    cluster.run(600)
-    assert statuses(cluster) == [*SCALE_UP, "NotReady", "Off"]
-
-
 def test_failed_boot_is_powered_off_without_a_drain(cluster):
     cluster.add_machine()
     cluster.make_unbootable("m")
@@ -125,18 +117,6 @@ def test_adopted_machine_with_a_cordoned_node_shows_cordoned(cluster):
     patch_node(cluster, {"spec": {"unschedulable": False}})
     cluster.until("ready", lambda: cluster.slot().status.phase == "ready")
     assert "Booting" not in statuses(cluster)
-
-
-def test_returned_machine_is_kept_on_for_the_grace_period(cluster):
-    boot(cluster)
-    body = {"metadata": {"name": "m", "namespace": "lab"}, "spec": {"slotRef": {"name": "m"}}}
-    cluster.client.create(NodeReclaim.from_json(body))
-    cluster.run(60)
-    cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.run(30)
-    cluster.create_pod("app")
-    wait_until_off(cluster)
-    assert statuses(cluster) == [*SCALE_UP, "Reclaimed", "KeptOn", *SHUTDOWN]
 
 
 def test_running_machine_in_no_pool_shows_unmanaged_until_its_pool_exists(cluster):

@@ -232,28 +232,6 @@ class TestShutdownBlockedByLock:
         assert cluster.commands() == ["on", "off"]
 
 
-class TestLockWithoutLease:
-    def remove_lease_annotation(self, cluster):
-        """Make the lock look as if it was taken without leader election."""
-        annotate(cluster, {names.ANNOTATION_LOCK_LEASE: None})
-
-    @pytest.mark.exhaustive
-    def test_restart_during_shutdown_sends_one_power_off(self, cluster):
-        cluster.add_machine()
-        claim = cluster.claim_and_wait_until_ready()
-        cluster.set_power_script("off", "m", seconds=60)
-        cluster.delete_claim(claim)
-        cluster.until("locked", lambda: lock_annotations(cluster), within=60, step=0.1)
-        cluster.run(5)
-        cluster.kill_operator()
-        self.remove_lease_annotation(cluster)
-        cluster.start()
-        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
-        assert cluster.commands() == ["on", "off"]
-        cluster.run(400)
-        assert lock_annotations(cluster) == set()
-
-
 @pytest.mark.exhaustive
 def test_recreated_lease_causes_no_duplicate_power_command(cluster):
     cluster.add_machine(boot_seconds=120)

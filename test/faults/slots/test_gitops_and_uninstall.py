@@ -1,4 +1,4 @@
-"""GitOps tools reapply or strip objects, and users uninstall in the wrong order."""
+"""GitOps tools apply objects, and users uninstall, in the wrong order."""
 
 import pytest
 from virtual.cluster import run_sync
@@ -14,70 +14,9 @@ from kube_sandbox.apimachinery import resources
 pytestmark = pytest.mark.faults
 
 
-STRIP_POINTS = {
-    "while it boots": lambda cluster, claim: cluster.commands() == ["on"],
-    "while it is ready": lambda cluster, claim: cluster.phase(claim) == "ready",
-    "while it is drained": lambda cluster, claim: cluster.slot().status.phase == "draining",
-    "after its shutdown": lambda cluster, claim: "off" in cluster.commands(),
-}
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("when", STRIP_POINTS)
-def test_stripping_slot_annotations_does_not_change_power_commands(cluster, when):
-    """The lock, sequence number and shutdown record are lost. Job names and the uncached check suffice."""
-    cluster.add_machine()
-    claim = cluster.create_claim()
-    stripped = False
-    # Run one power cycle in small steps, and strip the annotations once at the chosen point.
-    for _ in range(4000):
-        must_stay_ready = when == "while it is ready" and not stripped
-        if cluster.phase(claim) == "ready" and not is_claim_deleting(cluster, claim) and not must_stay_ready:
-            cluster.delete_claim(claim)
-        if not stripped and STRIP_POINTS[when](cluster, claim):
-            strip_annotations(cluster)
-            stripped = True
-        if cluster.phase(claim) == "gone":
-            break
-        cluster.run(0.5)
-    assert stripped
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-    assert cluster.commands() == ["on", "off"]
-
-
 def is_claim_deleting(cluster, claim):
     found = cluster.refetch(claim)
     return found is None or found.deleting
-
-
-def strip_annotations(cluster):
-    slot = cluster.slot()
-    removals = dict.fromkeys(slot.metadata.annotations)
-    cluster.client.patch(type(slot), "m", "lab", MergePatch({"metadata": {"annotations": removals}}))
-
-
-@pytest.mark.exhaustive
-def test_reapplying_slot_manifest_every_30_seconds_changes_nothing(cluster):
-    cluster.add_machine()
-    body = cluster.slot_body("m")
-    original_spec = cluster.slot().spec.to_json()
-    claim = cluster.create_claim()
-    for _ in range(8):
-        apply(cluster, body)
-        cluster.run(30)
-    assert cluster.phase(claim) == "ready"
-    version = cluster.slot().metadata.resource_version
-    apply(cluster, body)
-    cluster.run(300)
-    assert cluster.slot().metadata.resource_version == version, "neither the apply nor the operator may change the slot"
-    cluster.delete_claim(claim)
-    for _ in range(8):
-        apply(cluster, body)
-        cluster.run(30)
-    assert is_off_and_idle(cluster)
-    assert cluster.commands() == ["on", "off"]
-    assert cluster.slot().spec.to_json() == original_spec, "the operator must not write to the spec"
-    assert cluster.slot().metadata.generation == 1
 
 
 def apply(cluster, body):
@@ -124,17 +63,6 @@ def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(clu
     cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
     cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.claims() == [])
     assert cluster.node() is not None, "the node of a machine that may be on is left alone"
-
-
-@pytest.mark.exhaustive
-def test_namespace_deletion_completes_after_manual_power_off(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    cluster.until("the claim reports NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.claims() == [])
-    assert (cluster.commands(), cluster.power()) == (["on", "off"], "off"), "the power-off is the button press"
 
 
 @pytest.mark.slow

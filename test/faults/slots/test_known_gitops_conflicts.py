@@ -39,7 +39,7 @@ class GitOpsTool:
 
 @pytest.mark.exhaustive
 def test_self_heal_does_not_affect_startup_and_shutdown(cluster):
-    cluster.add_machine()
+    cluster.add_machine(boot_seconds=5)
     git = GitOpsTool(cluster, prune_annotations=True)
     for _ in range(2):
         claim = cluster.create_claim()

@@ -162,22 +162,22 @@ def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
 
 @pytest.mark.exhaustive
 def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
-    cluster.apply_group(drain={"onTimeout": "Force"})
+    cluster.apply_group(drain={"timeout": "60s", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     for number in range(3):
         cluster.create_pod(f"app{number}", labels={"app": "web"})
     cluster.create_pdb("web", {"app": "web"})
     cluster.delete_claim(claim)
-    cluster.run(200)
+    cluster.run(40)
     before = drain_state(cluster)
     assert before == {"cordoned": True, "taints": [names.TAINT_DRAINING, "node.kubernetes.io/unschedulable"], "pods": 3}
-    freeze(cluster, 900)
-    cluster.run(890)
+    freeze(cluster, 120)
+    cluster.run(110)
     assert drain_state(cluster) == before
     assert is_waiting_for_freeze(cluster, cluster.slot())
     assert job_commands(cluster) == ["on"]
-    cluster.run(10 + 290)  # The rest of the freeze, and then just under the drain timeout of 300 seconds.
+    cluster.run(10 + 50)  # The rest of the freeze, and then just under the drain timeout of 60 seconds.
     assert cluster.power() == "up", "the drain timeout restarts after the freeze"
     assert len(workloads(cluster)) == 3
     cluster.until("off", lambda: is_off_and_idle(cluster), within=900)

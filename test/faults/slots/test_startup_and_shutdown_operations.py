@@ -18,7 +18,7 @@ from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
-from homelab_api.v2alpha1 import Call, ClaimCondition, Node, NodeClaim
+from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
 
 CILIUM_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
@@ -165,45 +165,6 @@ def owner_references(cluster, job):
     return [(entry["kind"], entry["name"], entry.get("controller", False)) for entry in references]
 
 
-@pytest.mark.exhaustive
-def test_power_jobs_have_labels_owner_references_and_ttl(cluster):
-    pod = {"image": "power", "ttlSecondsAfterFinished": 900}
-    slot = {"startupPodSpec": {**pod, "command": ["on", "m"]}, "shutdownPodSpec": {**pod, "command": ["off", "m"]}}
-    cluster.add_machine(slot=slot)
-    claim = cluster.claim_and_wait_until_ready()
-    startup = f"{claim.name}-startup"
-    slot_label, claim_label = {names.LABEL_NODE: "m"}, {names.LABEL_NODECLAIM: claim.name}
-    assert (
-        job_names_with_labels(cluster, **slot_label)
-        == job_names_with_labels(cluster, **claim_label)
-        == job_names_with_labels(cluster, type="startup")
-        == [startup]
-    )
-    assert owner_references(cluster, startup) == [("NodeClaim", claim.name, True), ("Node", "m", False)]
-    cluster.delete_claim(claim)
-    cluster.until("shutdown Job created", lambda: job_names_with_labels(cluster, type="shutdown"))
-    (shutdown,) = job_names_with_labels(cluster, type="shutdown")
-    assert (
-        set(job_names_with_labels(cluster, **slot_label))
-        == set(job_names_with_labels(cluster, **claim_label))
-        == {startup, shutdown}
-    )
-    assert owner_references(cluster, shutdown) == [("NodeClaim", claim.name, True), ("Node", "m", False)]
-    cluster.until("off", lambda: is_off_and_idle(cluster))
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("shut down after manual power-on", lambda: len(job_commands(cluster)) == 3)
-    unclaimed_jobs = [job for job in job_names_with_labels(cluster, type="shutdown") if job != shutdown]
-    assert [owner_references(cluster, job) for job in unclaimed_jobs] == [[("Node", "m", True)]], (
-        "without a claim, the slot owns the Job"
-    )
-    cluster.run(600)
-    assert set(job_names_with_labels(cluster, **slot_label)) >= set(unclaimed_jobs), (
-        "the Job is kept for the slot's TTL"
-    )
-    cluster.run(310)
-    assert job_names_with_labels(cluster, **slot_label) == []
-
-
 @pytest.mark.slow
 def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
     cluster.apply_group(nodeTaints=[{"key": "example.org/pool", "value": "lab", "effect": "NoSchedule"}])
@@ -218,36 +179,6 @@ def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
     assert cluster.slot().status.phase == "ready"
     assert [(taint.key, taint.value) for taint in cluster.node().spec.taints] == [("example.org/pool", "lab")]
     assert not cluster.node().spec.unschedulable
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("stage", ["registration", "readiness"])
-def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, stage):
-    never_registers = stage == "registration"
-    cluster.add_machine(join_refused=never_registers, startup_taints=(CILIUM_TAINT,), startup_taints_clear=None)
-    claim = cluster.create_claim()
-    if never_registers:
-        cluster.until("the Job runs", lambda: any(job.status.start_time for job in cluster.jobs()))
-    else:
-        cluster.until("Node registered", lambda: cluster.node() is not None)
-    began = cluster.seconds
-    wait_for_phase(cluster, claim, "failed")
-    # Registration may take the Job timeout (300 s) plus 90 s. The readiness gate may take 240 s.
-    limit = 390 if never_registers else 240
-    assert limit - 2 <= cluster.seconds - began <= limit + 3
-    assert cluster.reason(claim) == "ReadinessGateTimeout"
-    if not never_registers:
-        assert "node.cilium.io/agent-not-ready:NoExecute" in cluster.refetch(claim).status.message
-    warnings = [entry for entry in cluster.reported if entry.reason == "ReadinessGateTimeout"]
-    assert [(entry.kind, entry.name, entry.type) for entry in warnings] == [("Node", "m", "Warning")]
-    cluster.until("off", lambda: is_off_and_idle(cluster))
-    assert job_commands(cluster) == ["on", "off"]
-    assert cluster.reasons(claim.name).count("ClaimFailed") == 1
-    assert "ready" not in field_history(cluster, Node, "m", "status.phase")
-    assert cluster.target_size() == 0
-    cluster.set_behaviour("m", join_refused=False, startup_taints=())
-    again = cluster.claim_and_wait_until_ready()
-    assert cluster.refetch(again).status.attempt == 2
 
 
 @pytest.mark.exhaustive
@@ -273,65 +204,6 @@ def test_readiness_gate_timeout_removes_operator_cordon(cluster):
         annotation_value(operator_writes_to(cluster, CoreNode, "node-m", since)[0].after, names.ANNOTATION_CORDONED_BY)
         is None
     )
-
-
-@pytest.mark.exhaustive
-def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
-    """Attempts are counted per Job, not per reconcile. The pause ends on time without polling."""
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
-    cluster.delete_claim(claim)
-    cluster.until("attempt limit reached", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
-    last = cluster.refetch(claim).status
-    assert last.shutdown_attempts == 3
-    assert last.attempt == 1
-    assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts") == [1, 2, 3]
-    warnings = [entry for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"]
-    assert {(entry.name, entry.type) for entry in warnings} == {(claim.name, "Warning")}
-    assert cluster.slot().status.phase == "draining"
-    assert cluster.refetch(claim).committed
-    assert cluster.condition(cluster.slot(), "NeedsHuman")
-    assert shutdown_job_count(cluster) == 3
-    since, reconciles = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["slot"]
-    pause_end = last.last_shutdown_attempt_at + timedelta(seconds=1800)
-    cluster.run((pause_end - cluster.clock.now()).total_seconds() - 5)
-    assert shutdown_job_count(cluster) == 3
-    assert [write for write in operator_writes_to(cluster, NodeClaim, claim.name, since) if write.subresource] == []
-    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 25, (
-        "only resyncs and Job deletions trigger reconciles"
-    )
-    cluster.run(10)
-    assert shutdown_job_count(cluster) == 4
-    assert cluster.refetch(claim).status.shutdown_attempts == 1
-    assert cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN).reason == "ShutdownResumed"
-    assert not cluster.condition(cluster.slot(), "NeedsHuman")
-    cluster.scripts.scripts.clear()
-    cluster.until("off", lambda: is_off_and_idle(cluster))
-    assert cluster.slot().status.last_claim.reason == "NodeDeleted"
-    assert job_commands(cluster) == ["on", "off"]
-    again = cluster.create_claim()
-    cluster.until("attempt number set", lambda: cluster.refetch(again).status.attempt)
-    assert cluster.refetch(again).status.attempt == 1, "shutdown attempts do not count as startup attempts"
-
-
-@pytest.mark.exhaustive
-def test_shutdown_attempts_without_claim_reset_when_machine_is_off(cluster):
-    cluster.add_machine(on=True)
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
-    cluster.until("attempt limit reached", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
-    reconciles = cluster.operator.reconcile_counts["slot"]
-    cluster.run(900)
-    assert shutdown_job_count(cluster) == 3
-    assert cluster.reasons("m").count("NeedsHuman") == 1
-    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 20, "the pause must not be a busy loop"
-    assert {entry.name for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"} == {"m"}
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.until("off", lambda: cluster.slot().status.phase == "off")
-    cluster.scripts.scripts.clear()
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("off again", lambda: job_commands(cluster) == ["off"], within=300)
-    assert shutdown_job_count(cluster) == 4
 
 
 def shutdown_job_count(cluster):

@@ -29,9 +29,6 @@ def _metadata(body: dict[str, Any], field: str) -> Any:
 
 
 takes_lock = _match_patch("slots", "", lambda body: _metadata(body, "annotations").get(names.ANNOTATION_LOCK))
-removes_finalizer = _match_patch(
-    "nodeclaims", "", lambda body: body.get("metadata", {}).get("finalizers", "absent") is None
-)
 sets_attempt = _match_patch("nodeclaims", "status", lambda body: "attempt" in body["status"])
 counts_shutdown = _match_patch("nodeclaims", "status", lambda body: "shutdownAttempts" in body["status"])
 sets_last_claim = _match_patch("slots", "status", lambda body: "lastClaim" in body["status"])
