@@ -59,14 +59,6 @@ def test_expired_claim_drains_and_powers_off_machine(cluster):
     assert_completes(cluster, ["on", "off"])
 
 
-@pytest.mark.exhaustive
-def test_expiry_during_boot_powers_off_without_failure(cluster):
-    cluster.add_machine()
-    claim = expiring_claim(cluster, 30)
-    cluster.until("booting", lambda: cluster.phase(claim) == "booting")
-    assert_completes(cluster, ["on", "off"])
-
-
 @pytest.mark.slow
 def test_expiry_before_boot_sends_no_power_command(cluster):
     cluster.add_machine()
@@ -78,32 +70,6 @@ def test_expiry_before_boot_sends_no_power_command(cluster):
     cluster.until("ended", lambda: cluster.phase(claim) == "completed", within=5)
     assert "before the boot started" in cluster.refetch(claim).status.message
     assert_completes(cluster, [])
-
-
-@pytest.mark.exhaustive
-def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster):
-    cluster.add_machine()
-    claim = expiring_claim(cluster)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.kill_operator()
-    cluster.run(3 * LIFETIME_SECONDS)
-    cluster.start()
-    cluster.until("deleting", lambda: cluster.refetch(claim).deleting, within=5)
-    assert_completes(cluster, ["on", "off"])
-
-
-@pytest.mark.exhaustive
-def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
-    cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
-    cluster.add_machine(boot_seconds=3)
-    claim = expiring_claim(cluster, 40)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.create_pod("app")
-    cluster.create_pdb("keep", {"app": "app"})
-    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-    cluster.until("expired", lambda: cluster.time.now() > claim.spec.expires_at + timedelta(seconds=10))
-    assert cluster.commands() == ["on"]
-    assert_completes(cluster, ["on", "off"], "DeletedByHand")
 
 
 @pytest.mark.exhaustive

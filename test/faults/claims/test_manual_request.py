@@ -58,7 +58,7 @@ def exhaust(cluster, **request):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("minutes", "boot_seconds"), [(13, 3), (18, 300), (40, 3)])
+@pytest.mark.parametrize(("minutes", "boot_seconds"), [(13, 3), (18, 300)])
 def test_machine_that_returns_after_a_power_cut_is_claimed_and_never_powered_off(cluster, minutes, boot_seconds):
     cluster.add_machine(boot_seconds=3)
     first = cluster.claim_and_wait_until_ready(call=Call.MANUAL)

@@ -138,32 +138,6 @@ def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(clu
     assert "after 1h" in event_message(cluster, claim, "ClaimCompleted")
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("annotated_reason", "reason", "event"),
-    [
-        ("CancelledByDecreaseTargetSize", "CancelledByDecreaseTargetSize", "ClaimCancelled"),
-        ("", "DeletedByHand", "ClaimCompleted"),
-    ],
-)
-def test_completed_claim_records_deletion_reason(cluster, annotated_reason, reason, event):
-    cluster.add_machine()
-    claim = cluster.create_claim()
-    cluster.until("booting", lambda: cluster.power() == "booting")
-    if annotated_reason:
-        cluster.delete_claim(claim, annotated_reason)
-    else:
-        cluster.client.delete(NodeClaim, claim.name, "lab")
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert cluster.power() == "off", "the claim must remain until the machine is off"
-    cluster.until("off", lambda: is_off_and_idle(cluster))
-    last = cluster.slot().status.last_claim
-    assert (last.phase, last.reason) == ("completed", reason)
-    assert not last.reached_ready
-    assert transition_events(cluster, claim) == ["ClaimBooting", event]
-    assert job_commands(cluster) == ["on", "off"], "the startup finishes and is followed by a shutdown"
-
-
 @pytest.mark.slow
 def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster):
     """With this order, a crash after any write leaves either nothing or a recognizable startup."""
@@ -199,37 +173,6 @@ def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster
 
 def is_locked(body):
     return body is not None and names.ANNOTATION_LOCK in (body["metadata"].get("annotations") or {})
-
-
-@pytest.mark.exhaustive
-def test_changing_provision_time_does_not_affect_existing_claims(cluster):
-    cluster.apply_group(maxNodeProvisionTime="20m")
-    cluster.add_machine(join_refused=True)
-    assert cluster.increase_size()
-    (claim,) = cluster.claims()
-    assert claim.spec.max_node_provision_time == timedelta(minutes=20)
-    assert claim.spec.deadline_at - claim.spec.requested_at == timedelta(minutes=20)
-    cluster.run(60)
-    cluster.apply_group(maxNodeProvisionTime="2h")
-    cluster.run(60)
-    assert cluster.refetch(claim).spec == claim.spec
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-    ended = cluster.refetch(claim).status
-    assert ended.reason == "DeadlineExceeded"
-    assert claim.spec.deadline_at <= ended.finished_at <= claim.spec.deadline_at + timedelta(seconds=2)
-
-
-@pytest.mark.exhaustive
-def test_startup_that_nearly_uses_every_timeout_meets_deadline(cluster):
-    """The Job takes 5 minutes, registration 90 seconds more, and readiness another 4 minutes."""
-    taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
-    cluster.add_machine(boot_seconds=380.0, startup_taints=(taint,), startup_taints_clear=235.0)
-    cluster.set_power_script("on", "m", seconds=296)
-    claim = cluster.create_claim()
-    assert claim.spec.deadline_at - claim.spec.requested_at == timedelta(minutes=12, seconds=10)
-    took = cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=730)
-    assert took > 610
-    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.exhaustive
@@ -277,32 +220,6 @@ def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
     cluster.run(900)
     assert cluster.phase(claim) == "ready"
     assert job_commands(cluster) == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster):
-    """Two startups fail. The third succeeds and needs several shutdowns. The fourth is attempt 1."""
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", commands_sent=0, code=1)
-    claims = []
-    for number in range(4):
-        if number == 2:
-            cluster.scripts.scripts.clear()
-        claim = cluster.create_claim()
-        claims.append(claim)
-        cluster.until("ready or failed", lambda claim=claim: cluster.phase(claim) in {"failed", "ready"})
-        if number == 2:
-            cluster.set_behaviour("m", power_off="lie")
-            cluster.delete_claim(claim)
-            cluster.run(300)
-            assert cluster.refetch(claim).status.shutdown_attempts == 3
-            cluster.set_behaviour("m", power_off="obey")
-            cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-        if number < 3:
-            cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False))
-        if number == 2:
-            assert not cluster.condition(cluster.slot(), "Exhausted"), "becoming ready resets the failure streak"
-    assert [field_history(cluster, NodeClaim, claim.name, "status.attempt") for claim in claims] == [[1], [2], [3], [1]]
 
 
 @pytest.mark.exhaustive

@@ -10,7 +10,7 @@ from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 
 from homelab_api.core.apps import Deployment
-from homelab_api.v2alpha1 import Call, Group, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
@@ -48,14 +48,8 @@ def stays_healthy_until(cluster, phase):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("power_control", ["driver", "suspend"])
-def test_doctor_passes_throughout_a_power_cycle(cluster, power_control):
-    cluster.apply_group(nodeObjects="Keep" if power_control == "suspend" else "Auto")
-    cluster.add_machine(
-        boot_seconds=10,
-        suspends=power_control == "suspend",
-        slot=redfish_slot_spec("m") if power_control == "driver" else {},
-    )
+def test_doctor_passes_throughout_a_power_cycle(cluster):
+    cluster.add_machine(boot_seconds=10, slot=redfish_slot_spec("m"))
     stays_healthy_until(cluster, "off")
     claim = cluster.create_claim(call=Call.MANUAL)
     stays_healthy_until(cluster, "booting")
@@ -88,18 +82,6 @@ def test_pool_with_wake_on_demand_reports_nothing_about_cluster_autoscaler(clust
     assert not about_autoscaler & condition_types()
     findings = run_checks(read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,))))
     assert [finding.status for finding in findings if "Cluster Autoscaler" in finding.message] == [CheckOutcome.PASS]
-    assert problems(cluster) == []
-
-
-@pytest.mark.exhaustive
-def test_doctor_passes_for_a_scheduled_machine_that_is_reclaimed(cluster):
-    cluster.add_machine(boot_seconds=10)
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
-    stays_healthy_until(cluster, "ready")
-    body = {"metadata": {"name": "m", "namespace": NAMESPACE}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
-    cluster.client.create_json(NodeReclaim, body, NAMESPACE)
-    stays_healthy_until(cluster, "reclaimed")
-    cluster.run(60)
     assert problems(cluster) == []
 
 

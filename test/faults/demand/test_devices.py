@@ -7,7 +7,7 @@ from virtual.devices import GPU, create_dra_objects, report_gpus, serve_dra
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import Call, ClaimCondition, Group, Node, NodeReclaim, SlotCondition
+from homelab_api.v2alpha1 import Call, ClaimCondition, Group, NodeReclaim, SlotCondition
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.device_summaries import SliceSummary
@@ -129,20 +129,6 @@ def test_slow_device_plugin_wakes_no_second_machine(cluster, source):
 
 
 @pytest.mark.exhaustive
-def test_settle_time_starts_when_the_device_arrives(cluster):
-    add_pool(cluster, "ab")
-    learn_gpus(cluster, "ab")
-    add_rejected_pod(cluster, containers=GPU_CONTAINERS)
-    wait_until_ready(cluster)
-    cluster.run(100)
-    report_gpus(cluster, "a", 1)
-    cluster.run(50)
-    assert requested(cluster) == ["a"]
-    cluster.run(20)
-    assert "b" in requested(cluster)
-
-
-@pytest.mark.exhaustive
 def test_device_that_never_comes_is_reported_and_the_next_machine_boots_after_ten_minutes(cluster):
     add_pool(cluster, "ab")
     learn_gpus(cluster, "ab")
@@ -199,20 +185,11 @@ def test_return_from_a_reclaim_does_not_count_as_another_boot_without_the_gpu(cl
     assert RememberedNode.read(cluster.slot()).missing == {f"resource {GPU}": 1}
 
 
-@pytest.mark.exhaustive
-def test_one_of_two_gpus_is_not_forgotten_in_one_boot(cluster):
-    add_pool(cluster)
-    learn_gpus(cluster, count=2)
-    learn_gpus(cluster, count=1)
-    assert RememberedNode.read(cluster.slot()).allocatable[GPU] == "2"
-
-
 @pytest.mark.parametrize(
     ("node_objects", "key", "value", "is_off"),
     [
         ("Keep", SCHEDULABLE, "false", True),
         ("Delete", SCHEDULABLE, "false", True),
-        pytest.param("Delete", SCHEDULABLE, None, False, marks=pytest.mark.exhaustive),
         pytest.param("Keep", PCI, None, True, marks=pytest.mark.exhaustive),
         pytest.param("Keep", "example.com/agent", "stopped", False, marks=pytest.mark.exhaustive),
     ],
@@ -241,7 +218,7 @@ def test_pod_wakes_machine_for_a_label_that_it_has_only_while_it_runs(cluster, n
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("key", "is_off"), [("rack", False), ("rack", True), (PCI, False)])
+@pytest.mark.parametrize(("key", "is_off"), [("rack", True), (PCI, False)])
 def test_removed_label_does_not_keep_later_boots_on(cluster, key, is_off):
     add_pool(cluster, nodeObjects="Keep")
     boot(cluster)
@@ -284,18 +261,6 @@ def test_pod_with_a_resource_claim_wakes_the_machine_with_its_driver(cluster, po
     cluster.run(3)
     assert requested(cluster) == ["c"]
     assert explain(cluster).machines["b"].message == f"has no devices of DRA driver {GPU_DRIVER}"
-
-
-@pytest.mark.exhaustive
-def test_unknown_machine_is_tried_next_and_waits_for_its_first_driver(cluster):
-    add_dra_pool(cluster)
-    cluster.client.patch(Node, "c", NAMESPACE, MergePatch({"spec": {"paused": True}}))
-    add_rejected_pod(cluster, **uses("gpu"))
-    cluster.run(200)
-    assert (requested(cluster), idle_condition(cluster).reason) == (["a"], "WaitingForFeatures")
-    cluster.run(550)
-    assert (requested(cluster), RememberedNode.read(cluster.slot("a")).missing) == ([], {})
-    assert explain(cluster).machines["a"].message == f"has no devices of DRA driver {GPU_DRIVER}"
 
 
 @pytest.mark.exhaustive

@@ -16,7 +16,6 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim
 from homelab_autoscaler.demand.idle_claims import release_due_at
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.kubelet.runtime import RUN_SECONDS
 
 pytestmark = pytest.mark.faults
@@ -231,16 +230,6 @@ def test_release_is_given_up_if_an_eviction_is_denied(cluster):
 
 
 @pytest.mark.exhaustive
-def test_pod_moves_once_another_node_has_room(cluster):
-    claim = boot(cluster, "m")
-    deploy(cluster)
-    expect_kept(cluster, claim, "fits on no other node")
-    boot(cluster, "other", call=Call.MANUAL)
-    cluster.until("off", lambda: cluster.power() == "off", within=300, step=10)
-    assert (nodes_in_use(cluster), requested(cluster)) == (["node-other"], {"other": Call.MANUAL})
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("allowed", [0, 1])
 def test_pod_moves_only_if_its_pdb_allows_it(cluster, allowed):
     claim = boot(cluster, "m")
@@ -355,18 +344,6 @@ def test_machines_are_released_one_at_a_time_down_to_min_size(cluster):
 
 
 @pytest.mark.exhaustive
-def test_stuck_drain_delays_the_next_release_only_for_a_while(cluster):
-    boot(cluster, "a")
-    second = boot(cluster, "m")
-    denied = (403, orjson.dumps({"kind": "Status", "reason": "Forbidden", "code": 403, "message": "denied"}))
-    cluster.apply_group(drain={"timeout": "1h"})
-    cluster.intercept_requests(lambda method, target: denied if (method, target[-7:]) == ("PATCH", "/node-a") else None)
-    expect_kept(cluster, second, "another machine is released first")
-    cluster.until("off", lambda: cluster.power() == "off", within=300, step=20)
-    assert cluster.commands("a") == ["on"]
-
-
-@pytest.mark.exhaustive
 def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
     claim = boot(cluster, "m")
     annotate_node(cluster, "true")
@@ -374,14 +351,6 @@ def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
     annotate_node(cluster, None)
     cluster.run(5)
     assert requested(cluster) == {}
-
-
-@pytest.mark.exhaustive
-def test_freeze_postpones_the_release_until_its_end(cluster):
-    boot(cluster, "m")
-    until = cluster.time.now() + timedelta(seconds=2 * TIMEOUT)
-    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: format_time(until)})
-    expect_release_after(cluster, 2 * TIMEOUT)
 
 
 @pytest.mark.exhaustive

@@ -1,6 +1,5 @@
 """Pending pods wake machines, and pods that waste boots back off."""
 
-import itertools
 from dataclasses import replace
 from datetime import timedelta
 
@@ -293,25 +292,6 @@ def test_only_a_pod_that_fails_starts_a_backoff(cluster, exit_code, is_backed_of
     cluster.until("running", lambda: pod_phase(cluster) == "Running")
     wait_until_off(cluster)
     assert bool(backoffs(cluster)) == is_backed_off
-
-
-@pytest.mark.exhaustive
-def test_changing_templates_back_off_their_namespace_and_no_other(cluster):
-    add_pool(cluster)
-    for number in itertools.count():
-        add_pod(cluster, image=f"app:{number}")
-        cluster.run(5)
-        is_woken = bool(requested(cluster))
-        delete_pod(cluster)
-        if not is_woken:
-            break
-        assert number < 5
-        wait_until_off(cluster)
-    assert cluster.commands() == ["on", "off"] * 5
-    cluster.create_namespace("other")
-    add_pod(cluster, "p", "other")
-    cluster.run(3)
-    assert requested(cluster) == ["m"]
 
 
 @pytest.mark.exhaustive

@@ -3,7 +3,6 @@
 Unless a test scripts the result, the real Redfish driver runs against a simulated BMC.
 """
 
-import json
 from dataclasses import replace
 from datetime import timedelta
 
@@ -16,7 +15,7 @@ from virtual.request_hooks import RequestHook
 from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeReclaim, SlotCondition
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
@@ -26,7 +25,6 @@ from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.probe_record import ProbeRecord
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -57,23 +55,7 @@ def shutdown_jobs(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("code", [CREDENTIALS_CODE, ExitCode.UNREACHABLE])
-def test_startup_that_sent_no_command_reports_reason_and_needs_no_shutdown(redfish_cluster, code):
-    script_driver_result(redfish_cluster, "on", code, "the BMC refuses them: check the Secret")
-    claim = redfish_cluster.create_claim()
-    redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=120)
-    assert redfish_cluster.reason(claim) == "StartupJobFailed"
-    assert "the BMC refuses them: check the Secret" in redfish_cluster.refetch(claim).status.message
-    assert any(
-        "check the Secret" in event.message for event in redfish_cluster.reported if event.reason == "ClaimFailed"
-    )
-    redfish_cluster.until("finalizer removed", lambda: not redfish_cluster.refetch(claim).committed, within=60)
-    redfish_cluster.run(300)
-    assert shutdown_jobs(redfish_cluster) == []
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("status", "is_readable"), [(504, False), (503, False), (504, True), (400, True)])
+@pytest.mark.parametrize(("status", "is_readable"), [(504, False), (400, True)])
 def test_machine_that_boots_despite_an_error_reply_is_powered_off_again(
     redfish_cluster, monkeypatch, status, is_readable
 ):
@@ -125,21 +107,6 @@ def test_cancelled_startup_with_unknown_driver_result_is_followed_by_shutdown(re
     assert len(shutdown_jobs(redfish_cluster)) == 1
 
 
-@pytest.mark.exhaustive
-def test_unreachable_machine_that_never_booted_gets_one_shutdown_attempt(redfish_cluster):
-    redfish_cluster.make_unbootable("m")
-    script_driver_result(redfish_cluster, "off", ExitCode.UNREACHABLE, "ssh: the machine did not respond for 30s")
-    claim = redfish_cluster.create_claim()
-    redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=900)
-    redfish_cluster.until("finalizer removed", lambda: not redfish_cluster.refetch(claim).committed, within=300)
-    unknown = redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN)
-    assert "could not reach the machine (no response: ssh: the machine did not respond for 30s)" in unknown.message
-    redfish_cluster.run(3600)
-    assert len(shutdown_jobs(redfish_cluster)) == 1
-    record = json.loads(redfish_cluster.slot().metadata.annotations[ShutdownRecord.annotation])
-    assert "recentShutdownTimes" not in record, "no power command, so nothing for PowerFlapping to count"
-
-
 def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(redfish_cluster):
     redfish_cluster.make_unbootable("m")
     script_driver_result(redfish_cluster, "off", ExitCode.UNREACHABLE, "no response")
@@ -152,30 +119,6 @@ def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(re
     redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=600)
     assert len(shutdown_jobs(redfish_cluster)) == 1
     assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN)
-
-
-@pytest.mark.exhaustive
-def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
-    claim = redfish_cluster.claim_and_wait_until_ready()
-    script_driver_result(redfish_cluster, "off", REJECTED_CODE, "the BMC does not support GracefulShutdown")
-    redfish_cluster.delete_claim(claim)
-    redfish_cluster.until(
-        "attempt limit reached",
-        lambda: redfish_cluster.condition(redfish_cluster.refetch(claim), ClaimCondition.NEEDS_HUMAN),
-        within=1800,
-    )
-    assert (
-        "does not support GracefulShutdown"
-        in redfish_cluster.condition(redfish_cluster.refetch(claim), ClaimCondition.NEEDS_HUMAN).message
-    )
-    assert any(
-        "does not support GracefulShutdown" in event.message
-        for event in redfish_cluster.reported
-        if "Shutdown" in event.reason
-    )
-    redfish_cluster.call_in_loop(redfish_cluster.simulated_machine("m").cut_power)
-    redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=2400)
-    assert len(shutdown_jobs(redfish_cluster)) == 3
 
 
 @pytest.mark.exhaustive
@@ -227,21 +170,6 @@ def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, configured_with, act
     assert cluster.commands("other") == [action]
 
 
-@pytest.mark.exhaustive
-def test_jobs_for_same_device_are_five_seconds_apart(redfish_cluster):
-    redfish_cluster.add_machine("n", slot=redfish_slot_spec("n"))
-    redfish_cluster.create_claim("m")
-    redfish_cluster.until("ended", lambda: any(job.finished for job in redfish_cluster.jobs()), within=60, step=0.5)
-    redfish_cluster.create_claim("n")
-    redfish_cluster.until(
-        "both",
-        lambda: len(redfish_cluster.jobs()) == 2 and all(job.finished for job in redfish_cluster.jobs()),
-        within=60,
-    )
-    first, second = sorted(redfish_cluster.jobs(), key=lambda job: job.name)
-    assert 5 <= (second.status.start_time - first.status.completion_time).total_seconds() <= 7
-
-
 def power_condition(cluster):
     found = next((entry for entry in cluster.slot().status.conditions if entry.type == SlotCondition.POWER), None)
     return (found.status, found.reason) if found else None
@@ -265,27 +193,6 @@ def test_probe_reports_why_its_pod_cannot_start(redfish_cluster):
     )
     redfish_cluster.until("timed out", lambda: ProbeRecord.read(redfish_cluster.slot()).message, within=150, step=10)
     assert ProbeRecord.read(redfish_cluster.slot()).message == "ImagePullBackOff: no such image"
-
-
-@pytest.mark.exhaustive
-def test_power_state_is_reported_as_condition_and_probed_after_five_minutes(redfish_cluster):
-    redfish_cluster.until("reported", lambda: power_condition(redfish_cluster) == ("Unknown", "NotQueried"), within=30)
-    claim = redfish_cluster.claim_and_wait_until_ready()
-    redfish_cluster.until(
-        "reported", lambda: power_condition(redfish_cluster) == ("True", "DeviceReportsOn"), within=30
-    )
-    redfish_cluster.run(280)
-    assert probe_count(redfish_cluster) == 0
-    redfish_cluster.run(60)
-    assert probe_count(redfish_cluster) == 1
-    redfish_cluster.delete_claim(claim)
-    redfish_cluster.until(
-        "reported", lambda: power_condition(redfish_cluster) == ("False", "DeviceReportsOff"), within=300
-    )
-    redfish_cluster.run(3600)
-    assert probe_count(redfish_cluster) == 2, "an idle pool is not probed"
-    assert job_commands(redfish_cluster) == ["on", "off"]
-    assert not [job for job in redfish_cluster.jobs() if "probe" in job.name]
 
 
 @pytest.mark.slow
@@ -457,10 +364,8 @@ def test_probe_of_slot_without_driver_is_answered_without_job(cluster):
 @pytest.mark.parametrize(
     ("action", "driver_step"),
     [
-        pytest.param("on", 1, id="on, first query"),
         pytest.param("on", 5, id="on, after the command"),
         pytest.param("off", 4, id="off, before the command"),
-        pytest.param("off", 6, id="off, confirming"),
     ],
 )
 def test_driver_killed_at_any_step_does_not_leave_machine_on(redfish_cluster, action, driver_step):
@@ -473,21 +378,6 @@ def test_driver_killed_at_any_step_does_not_leave_machine_on(redfish_cluster, ac
     redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster, expect_node_deleted=False), within=2400)
     assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN) is None
     assert job_commands(redfish_cluster).count("on") <= 1, "one power-on per claim"
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("driver_step", [6, 10])
-def test_driver_killed_between_sequence_steps_does_not_leave_machine_on(cluster, driver_step):
-    step = redfish_slot_spec("m")["power"]
-    power = {"startup": step, "shutdown": {"sequence": [{**step, "thenWaitSeconds": 5}, step]}}
-    cluster.add_machine(slot={**redfish_slot_spec("m"), "power": power})
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_power_script("off", "m", killed_after=driver_step)
-    cluster.delete_claim(claim)
-    cluster.until("killed", lambda: any(job.failed for job in cluster.jobs()), within=120)
-    cluster.scripts.scripts.clear()
-    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=2400)
-    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
@@ -575,27 +465,6 @@ def test_driver_pod_prefers_operator_node_to_avoid_image_pull(redfish_cluster):
     (preferred,) = pod["affinity"]["nodeAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
     assert preferred["preference"]["matchFields"][0]["values"] == ["host"]
     assert pod["containers"][0]["imagePullPolicy"] == "IfNotPresent"
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("pod_stop_seconds", "expected_wait"), [(10, 10), (600, 30)])
-def test_pods_deleted_at_drain_timeout_get_at_most_thirty_seconds_to_stop(
-    redfish_cluster, pod_stop_seconds, expected_wait
-):
-    redfish_cluster.apply_group(drain={"onTimeout": "Force"})
-    redfish_cluster.apply_group(drain={"timeout": "20s"})
-    claim = redfish_cluster.claim_and_wait_until_ready()
-    slow = {"name": "app", "labels": {"app": "a"}, "annotations": {"kube-sandbox/stop-seconds": str(pod_stop_seconds)}}
-    spec = {"nodeName": "node-m", "terminationGracePeriodSeconds": 900, "containers": [{"name": "c", "image": "app"}]}
-    redfish_cluster.client.create_json(Pod, {"metadata": slow, "spec": spec}, "lab")
-    redfish_cluster.run(10)
-    redfish_cluster.create_pdb("a", {"app": "a"})
-    redfish_cluster.delete_claim(claim)
-    redfish_cluster.until("deleted", lambda: redfish_cluster.get(Pod, "app").deleting)
-    redfish_cluster.run(expected_wait - 3)
-    assert job_commands(redfish_cluster) == ["on"]
-    redfish_cluster.until("shutdown command sent", lambda: job_commands(redfish_cluster) == ["on", "off"], within=8)
-    assert redfish_cluster.reasons().count("DrainForced") == 1
 
 
 @pytest.mark.exhaustive

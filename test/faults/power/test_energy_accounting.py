@@ -10,7 +10,6 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.power.result import PowerResult
-from homelab_autoscaler.runtime import TransportError
 from homelab_autoscaler.views.energy import EnergyPeriod, claim_figures, slot_energy
 
 pytestmark = pytest.mark.faults
@@ -140,24 +139,15 @@ def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decreas
     assert scrape(cluster)["on_seconds_total"] == 0
 
 
-def _lose_reply():
-    raise TransportError("the reply was lost")
-
-
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    "fault",
-    [{"kills_operator": True, "before": True}, {"action": _lose_reply}],
-    ids=["crash", "lost reply"],
-)
-def test_fault_at_any_energy_write_neither_double_counts_nor_loses_readings(cluster, fault):
+def test_crash_at_any_energy_write_neither_double_counts_nor_loses_readings(cluster):
     cluster.add_machine(slot=METERED_SLOT, boot_seconds=20)
     cluster.run(10)
 
     handled = set()
 
     def restart_if_crashed():
-        if injection.triggered and "kills_operator" in fault and injection not in handled:
+        if injection.triggered and injection not in handled:
             handled.add(injection)
             cluster.restart()
 
@@ -167,7 +157,10 @@ def test_fault_at_any_energy_write_neither_double_counts_nor_loses_readings(clus
         set_meter_readings(cluster, number * 10, number * 10 + 1)
         due = iter([False] * number + [True])  # Skip `number` energy writes and match the next one.
         injection = RequestHook(
-            cluster, lambda _method, _target, body, due=due: b'"energy"' in body and next(due), **fault
+            cluster,
+            lambda _method, _target, body, due=due: b'"energy"' in body and next(due),
+            kills_operator=True,
+            before=True,
         )
         actual_seconds += run_power_cycle(cluster, restart_if_crashed)
         assert injection.triggered

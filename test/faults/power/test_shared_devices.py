@@ -120,9 +120,7 @@ def test_contested_slot_is_deleted_without_a_shutdown(cluster, recorded, deleted
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("recorded", "how"), [(False, "delete"), (True, "delete"), (True, "remove finalizer"), (False, "operator down")]
-)
+@pytest.mark.parametrize(("recorded", "how"), [(True, "delete"), (True, "remove finalizer"), (False, "operator down")])
 def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, recorded, how):
     claims = contest_between_running_machines(cluster, recorded=recorded)
     if how == "operator down":

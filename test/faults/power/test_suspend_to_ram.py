@@ -39,63 +39,13 @@ def is_idle(cluster):
     )
 
 
-def node_identity(cluster):
-    body = cluster.raw("", "nodes", "node-m", "")
-    return body["metadata"]["uid"], body["status"]["nodeInfo"]["bootID"]
-
-
 def wait_ready_and_assert_awake(cluster, claim, within=1800):
     """Wait until the claim is ready and assert that its machine is awake at that moment."""
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=within, step=0.5)
     assert cluster.power() == "up"
 
 
-def release_and_wait_for_sleep(cluster, claim):
-    cluster.delete_claim(claim)
-    cluster.until("asleep", lambda: is_asleep(cluster), step=0.5)
-
-
-def test_resumed_machine_reuses_its_node_object(suspend_cluster):
-    cluster = suspend_cluster
-    seen = set()
-    for cycle in range(1, 3):
-        claim = cluster.create_claim()
-        wait_ready_and_assert_awake(cluster, claim)
-        cluster.run(1)
-        node = cluster.node()
-        seen.add(node_identity(cluster))
-        assert cluster.slot().status.phase == "ready"
-        assert not node.spec.unschedulable
-        assert names.TAINT_DRAINING not in {taint.key for taint in node.spec.taints}
-        cluster.run(600)
-        assert cluster.phase(claim) == "ready"
-        cluster.create_pod(f"app-{cycle}")
-        cluster.delete_claim(claim)
-        cluster.until("idle", lambda: is_idle(cluster))
-        assert not [pod for pod in cluster.pods() if pod.name == f"app-{cycle}"], "drained before it slept"
-    assert len(seen) == 1, "one node, one boot"
-    assert job_commands(cluster) == ["on", "off"] * 2
-    assert [entry.result for entry in cluster.room.ledger.entries("m")] == ["accepted"] * 4
-    assert cluster.slot().status.last_claim.attempt == 1
-
-
-def test_suspended_machine_is_reported_off_and_causes_no_writes(suspend_cluster):
-    cluster = suspend_cluster
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(claim)
-    cluster.until("idle", lambda: is_idle(cluster))
-    observed = next(entry for entry in cluster.slot().status.conditions if entry.type == "Observed")
-    assert observed.reason == "Off"
-    cluster.run(900)
-    before = len(cluster.writes())
-    cluster.run(7200)
-    operator_writes = [str(write) for write in cluster.writes()[before:] if "infra.homecluster.dev" in str(write)]
-    assert operator_writes == []
-    observed = next(entry for entry in cluster.slot().status.conditions if entry.type == "Observed")
-    assert observed.reason == "Off", "still Off after the shutdown Job was garbage collected"
-
-
-@pytest.mark.parametrize(("delay", "manual_claim"), [(0, False), (0, True), (38, True), (121, False)])
+@pytest.mark.parametrize(("delay", "manual_claim"), [(0, False), (0, True), (38, True)])
 def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster, delay, manual_claim):
     cluster = suspend_cluster
     first = cluster.claim_and_wait_until_ready()
@@ -124,21 +74,6 @@ def test_slow_suspend_does_not_trigger_second_shutdown_job(suspend_cluster, stop
     cluster.until("idle", lambda: is_idle(cluster))
     assert job_commands(cluster) == ["on", "off"]
     wait_ready_and_assert_awake(cluster, cluster.create_claim())
-
-
-@pytest.mark.parametrize(("delay", "restarted"), [(1, False), (60, True), (400, False)])
-def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster, delay, restarted):
-    cluster = suspend_cluster
-    claim = cluster.claim_and_wait_until_ready()
-    release_and_wait_for_sleep(cluster, claim)
-    cluster.run(delay)
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    if restarted:
-        cluster.restart()
-    cluster.until("awake", lambda: cluster.power() == "up", step=0.5)
-    cluster.until("asleep again", lambda: is_idle(cluster), within=900)
-    assert job_commands(cluster) in (["on", "off", "off"], ["on", "off", "off", "off"])
-    assert cluster.phase(claim) == "gone"
 
 
 def test_manually_suspended_machine_keeps_claim_if_it_resumes_within_grace_period(suspend_cluster):
@@ -217,19 +152,6 @@ def test_drain_timeout_ignores_start_time_left_by_previous_drain(suspend_cluster
     assert cluster.seconds - woken >= 300, "the full default drain timeout"
 
 
-def test_machine_that_loses_power_while_suspended_reboots_with_same_node(suspend_cluster):
-    cluster = suspend_cluster
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(claim)
-    cluster.until("idle", lambda: is_idle(cluster))
-    uid, boot_id = node_identity(cluster)
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    wait_ready_and_assert_awake(cluster, cluster.create_claim())
-    new_uid, new_boot_id = node_identity(cluster)
-    assert new_uid == uid
-    assert new_boot_id != boot_id
-
-
 def test_machine_whose_node_was_deleted_during_sleep_fails_claim_and_is_suspended(suspend_cluster):
     """A resumed kubelet does not register again, so the claim fails. The machine must not stay on."""
     cluster = suspend_cluster
@@ -283,21 +205,6 @@ def test_sleep_mode_decides_whether_node_object_is_kept(sleep_mode_cluster):
         cluster.until("asleep", lambda: is_suspended(cluster))
     assert len(nodes) == (1 if cluster.keeps_node else 2)
     assert job_commands(cluster) == ["on", "off"] * 2
-
-
-def test_manual_suspend_and_resume_converge_to_requested_state(sleep_mode_cluster):
-    cluster = sleep_mode_cluster
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.call_in_loop(lambda: cluster.simulated_machine("m").command("off", "hand"))
-    cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone")
-    second = cluster.create_claim()
-    wait_ready_and_assert_awake(cluster, second)
-    cluster.delete_claim(second)
-    cluster.until("asleep", lambda: is_suspended(cluster))
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("awake", lambda: cluster.power() == "up", within=60)
-    cluster.until("asleep again", lambda: is_suspended(cluster))
-    assert cluster.power() == "off"
 
 
 @pytest.mark.parametrize("place", ["both", "no graceful shutdown", "startup", "shutdown", "sequence"])

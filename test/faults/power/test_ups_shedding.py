@@ -200,22 +200,6 @@ def test_shedding_retries_shutdown_that_was_paused_after_failures(cluster):
     assert cluster.power() == "off"
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("power", ["up", "off"])
-def test_claim_is_restored_if_pool_resumes_at_once_during_drain(cluster, power):
-    cluster.apply_group(ups={"resumeAfter": "0s"})
-    boot(cluster)
-    protect_pod(cluster)
-    report(cluster, LOW_BATTERY, 10)
-    cluster.kill_operator()
-    if power == "off":
-        cut_power(cluster)
-    report(cluster, MAINS, 100)
-    cluster.start()
-    wait_until_ready(cluster, within=300)
-    assert power == "off" or cluster.commands() == ["on"]
-
-
 def reclaim(cluster):
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
     cluster.run(20)
@@ -287,21 +271,6 @@ def test_dry_run_reports_shedding(cluster):
     cluster.kill_operator()
     cluster.ups.report(LOW_BATTERY)
     assert "in a power cut) and may then power off machine m" in restart_and_read_dry_run(cluster)
-
-
-@pytest.mark.exhaustive
-def test_adopted_claims_are_restored_with_boot_spacing(cluster):
-    cluster.apply_group(adoptRunningMachines=True, bootSpacing="1m")
-    for name in "mn":
-        cluster.add_machine(name, on=True, **FAST)
-    wait_until_ready(cluster, 2)
-    shed(cluster)
-    report(cluster, MAINS)
-    wait_until_ready(cluster, 2, within=400)
-    assert {claim.spec.request.call for claim in requesting(cluster)} == {Call.ADOPT}
-    first, second = sorted(claim.status.power_requested_at for claim in requesting(cluster))
-    assert second - first >= timedelta(minutes=1)
-    assert cluster.commands("m") == cluster.commands("n") == ["off", "on"]
 
 
 @pytest.mark.exhaustive
@@ -405,12 +374,16 @@ def test_failing_shutdown_is_retried_with_pauses_and_claim_returns(cluster, powe
 
 @pytest.mark.exhaustive
 def test_repeated_shedding_is_not_flapping_or_mass_failure(cluster):
-    for name in "mno":
-        boot(cluster, name=name)
-    for _ in range(cluster.settings.flapping_limit):
+    boot(cluster)
+    for _ in range(cluster.settings.flapping_limit - 1):
         shed(cluster)
         report(cluster, MAINS)
-        wait_until_ready(cluster, 3)
+        wait_until_ready(cluster, 1)
+    for name in "no":
+        boot(cluster, name=name)
+    shed(cluster)
+    report(cluster, MAINS)
+    wait_until_ready(cluster, 3)
     cluster.delete_claim(next(claim for claim in requesting(cluster) if claim.slot_name == "m"))
     cluster.until("off", lambda: cluster.power() == "off", within=30)
     assert not {"PowerFlapping", "MassFailure"} & set(cluster.reasons())

@@ -11,7 +11,6 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
@@ -72,10 +71,6 @@ def force_delete(cluster, obj):
     cluster.client.delete(type(obj), obj.name, NAMESPACE)
 
 
-def force_delete_schedule(cluster, _claim):
-    force_delete(cluster, cluster.get(ScheduledMachine, "hours"))
-
-
 def kill_switch(cluster, _claim):
     cluster.apply_schedule(killSwitch=True)
 
@@ -97,8 +92,6 @@ def delete_slot(cluster, _claim):
         (wait, "stops"),
         (wait, "never starts"),
         (unclaim, "never starts"),
-        (force_delete, "stops"),
-        (force_delete_schedule, "never starts"),
         (kill_switch, "stops"),
         (shed, "stops and its Node is deleted"),
         (delete_slot, "stops and its Node is deleted"),

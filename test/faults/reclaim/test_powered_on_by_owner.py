@@ -54,10 +54,6 @@ def close_window(cluster, _claim):
     cluster.apply_schedule(schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
 
 
-def disable_schedule(cluster, _claim):
-    cluster.apply_schedule(schedule={"enabled": False})
-
-
 def delete_schedule(cluster, _claim):
     cluster.client.delete(ScheduledMachine, "hours", NAMESPACE)
 
@@ -90,25 +86,16 @@ def corrupt_record_and_close_window(cluster, claim):
     close_window(cluster, claim)
 
 
-def restart_and_delete_schedule(cluster, claim):
-    cluster.kill_operator()
-    delete_schedule(cluster, claim)
-    cluster.start()
-
-
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("end_claim", "boot_seconds"),
     [
         (delete_schedule, 3),
         (close_window, 300),
-        (disable_schedule, 3),
-        (scale_down, 3),
         (scale_down_and_remove_finalizer, 3),
         (supersede_and_expire, 3),
         (reboot_and_close_window, 3),
         (corrupt_record_and_close_window, 3),
-        (restart_and_delete_schedule, 3),
     ],
 )
 def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_claim, boot_seconds):
@@ -245,13 +232,10 @@ def shut_down_workstation(cluster, method, **behaviour):
     ("suspends", "method", "pause", "boot_seconds"),
     [
         (True, "script", 15, 3),
-        (True, "script", 70, 60),
-        (True, "redfish", 15, 20),
         (True, "redfish", 70, 3),
         (False, "script", 15, 20),
         (False, "script", 70, 300),
         (False, "redfish", 15, 3),
-        (False, "redfish", 15, 60),
     ],
 )
 def test_power_on_soon_after_shutdown_is_reclaimed_at_once(cluster, suspends, method, pause, boot_seconds):

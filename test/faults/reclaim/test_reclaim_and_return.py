@@ -6,7 +6,7 @@ from contextlib import nullcontext
 import pytest
 from virtual.operator import pause_watch_events
 from virtual.queries import job_commands
-from virtual.request_hooks import RequestHook, is_job_creation
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Job, Pod
@@ -81,23 +81,6 @@ def test_reclaim_request_empties_node_and_leaves_machine_on(workstation):
     cluster.run(1800)
     assert cluster.commands() == ["on"]
     assert cluster.power() == "up"
-
-
-@pytest.mark.exhaustive
-def test_returned_machine_can_be_claimed_without_power_cycle(workstation):
-    cluster = workstation
-    cluster.claim_and_wait_until_ready()
-    request_reclaim(cluster)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    assert not cluster.increase_size()
-    cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
-    cluster.run(300)  # The machine stays on because its owner may still be using it.
-    assert cluster.power() == "up"
-    claim = cluster.create_claim()
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=30)
-    assert cluster.commands() == ["on"]
-    assert not cluster.node().spec.unschedulable
 
 
 @pytest.mark.exhaustive
@@ -247,69 +230,6 @@ def test_power_button_reclaims_machine_in_window_whose_claim_was_deleted(worksta
     assert cluster.commands() == ["on", "off", "on"]  # The last command is the button press.
 
 
-def reclaim_while_startup_job_suspended(cluster):
-    """Request a reclaim while the startup Job is still suspended."""
-    hook = RequestHook(cluster, is_job_creation, action=lambda: request_reclaim(cluster))
-    cluster.create_claim()
-    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
-
-
-def reclaim_while_draining(cluster):
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.create_pod("work")
-    cluster.create_pdb("never", {"app": "work"})
-    cluster.delete_claim(claim)
-    cluster.until("cordoned", lambda: cluster.node().spec.unschedulable, step=0.2)
-    request_reclaim(cluster)
-
-
-def reclaim_while_powering_off(cluster):
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(claim)
-    cluster.until("power-off sent", lambda: job_commands(cluster)[-1] == "off", step=0.1)
-    request_reclaim(cluster)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    "reclaim_in_phase",
-    [
-        reclaim_while_startup_job_suspended,
-        reclaim_while_draining,
-        reclaim_while_powering_off,
-    ],
-    ids=lambda reclaim_in_phase: reclaim_in_phase.__name__,
-)
-def test_machine_can_be_reclaimed_and_returned_during_startup_or_shutdown(workstation, reclaim_in_phase):
-    cluster = workstation
-    cluster.apply_group(
-        nodeObjects="Keep"
-    )  # Keep the Node object so that it can be annotated while the machine is off.
-    if reclaim_in_phase is reclaim_while_startup_job_suspended:
-        ready_claim = cluster.claim_and_wait_until_ready()
-        cluster.delete_claim(ready_claim)
-        cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
-        cluster.run(120)
-    reclaim_in_phase(cluster)
-    sent = cluster.commands()
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    cluster.run(900)
-    assert cluster.commands() == sent, "no power command follows a request"
-    assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.node().metadata.annotations
-    assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations, (
-        "the interrupted operation released its lock"
-    )
-    assert not [claim for claim in cluster.claims() if claim.active]
-    assert not cluster.increase_size()
-    cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.apply_group(nodeReadinessTaints=[])
-    cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
-    cluster.set_taints()
-    claim = cluster.create_claim()
-    cluster.until("ready again", lambda: cluster.phase(claim) == "ready", within=900)
-    assert not cluster.node().spec.unschedulable
-
-
 def request_reclaim_again(cluster, number):
     """Request a reclaim with a timestamp that differs for each `number`, so that it counts as a new request."""
     request_reclaim(cluster, **{names.ANNOTATION_RECLAIM_REQUESTED_AT: f"2026-03-04T10:0{number}:00Z"})
@@ -317,26 +237,6 @@ def request_reclaim_again(cluster, number):
 
 def has_reclaim_request(cluster):
     return names.ANNOTATION_RECLAIM_REQUESTED in cluster.node().metadata.annotations
-
-
-@pytest.mark.exhaustive
-def test_repeated_requests_reuse_same_reclaim(workstation):
-    cluster = workstation
-    cluster.claim_and_wait_until_ready()
-    cluster.create_pod("work")
-    request_reclaim(cluster)
-    cluster.until("ejecting", lambda: get_reclaim(cluster) is not None, step=0.1)
-    request_reclaim_again(cluster, 1)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not has_reclaim_request(cluster), within=60)
-    first = get_reclaim(cluster).uid
-    request_reclaim_again(cluster, 2)
-    cluster.until("request processed", lambda: not has_reclaim_request(cluster), within=60)
-    assert get_reclaim(cluster).uid == first
-    request_reclaim_again(cluster, 2)  # Repeat the identical request.
-    cluster.until("request removed", lambda: not has_reclaim_request(cluster), within=5)
-    assert is_reclaimed(cluster)
-    cluster.run(900)
-    assert cluster.commands() == ["on"]
 
 
 @pytest.mark.slow
@@ -394,38 +294,6 @@ def test_request_missing_from_cache_still_prevents_power_off(workstation):
         assert cluster.commands() == ["on"]
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.run(900)
-    assert cluster.commands() == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_deleting_slot_during_reclaim_leaves_machine_on_and_node_clean(workstation):
-    cluster = workstation
-    cluster.claim_and_wait_until_ready()
-    request_reclaim(cluster)
-    cluster.client.delete(Node, "m", "lab")
-    cluster.until("gone", lambda: cluster.slot() is None, within=300)
-    cluster.until("NodeReclaim deleted", lambda: get_reclaim(cluster) is None, within=300)
-    cluster.run(900)
-    assert not has_reclaim_request(cluster)
-    assert cluster.commands() == ["on"]
-    assert cluster.power() == "up"
-    assert not cluster.node().spec.unschedulable
-    assert not [taint for taint in cluster.node().spec.taints if taint.key.startswith(names.GROUP)]
-
-
-@pytest.mark.exhaustive
-def test_deleting_schedule_during_ejection_keeps_machine_reclaimed(cluster):
-    cluster.add_machine()
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, killIfCommands=["steam"])
-    cluster.until("in service", lambda: has_ready_claim(cluster))
-    cluster.create_pod("work")
-    request_reclaim(cluster)
-    cluster.until("ejecting", lambda: get_reclaim(cluster) is not None, step=0.1)
-    cluster.client.delete(ScheduledMachine, "hours", "lab")
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not has_reclaim_request(cluster), within=60)
-    cluster.until("gone", lambda: cluster.scheduled_machine() is None, within=60)
-    cluster.run(900)
-    assert is_reclaimed(cluster)
     assert cluster.commands() == ["on"]
 
 

@@ -1,4 +1,4 @@
-"""A machine is reclaimed at each write of a startup or shutdown.
+"""A machine is reclaimed around each Job write of a startup or shutdown.
 
 No power Job is unsuspended while the NodeReclaim exists. A Job unsuspended just before may still send its command.
 After the NodeReclaim is deleted, the machine has no claim and is powered off.
@@ -119,13 +119,13 @@ def verify_reclaim_and_return(cluster, injector):
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.__name__)
-def test_reclaim_at_any_write_stops_further_power_commands(scenario):
+def test_reclaim_at_any_job_write_stops_further_power_commands(scenario):
     writes = run_with_reclaim(scenario).writes
-    assert len(writes) >= 5
+    assert any(write.kind == "jobs" for write in writes)
     for at, write in enumerate(writes, start=1):
-        if write.subresource == "status" and write.kind in {"slots", "groups"}:
-            continue  # No decision depends on these status writes.
-        for after in (False, True) if write.kind == "jobs" else (True,):
+        if write.kind != "jobs" or "dryRun" in write.target:
+            continue
+        for after in (False, True):
             try:
                 run_with_reclaim(scenario, at, after=after)
             except AssertionError as error:

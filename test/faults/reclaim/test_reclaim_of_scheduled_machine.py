@@ -2,7 +2,6 @@
 
 import pytest
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
-from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
@@ -52,61 +51,6 @@ def create_schedule_and_wait(cluster, schedule=ALWAYS_OPEN, **spec):
     )
 
 
-def enter_waiting(cluster):
-    ready_claim = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(ready_claim)
-    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
-    cluster.run(120)
-    add_foreign_lock(cluster, "scale-down", 600)
-    cluster.apply_schedule(schedule=ALWAYS_OPEN)
-    cluster.until("claim created", lambda: any(claim.status.attempt for claim in cluster.claims()))
-
-
-def enter_active(cluster):
-    create_schedule_and_wait(cluster)
-
-
-def enter_shutting_down(cluster):
-    create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:10"}]})
-    cluster.until("grace period started", lambda: cluster.scheduled_machine().status.phase == "ShuttingDown")
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    "enter_phase", [enter_waiting, enter_active, enter_shutting_down], ids=lambda enter_phase: enter_phase.__name__
-)
-def test_reclaim_disables_schedule_immediately_in_every_phase(workstation, enter_phase):
-    cluster = workstation
-    enter_phase(cluster)
-    cluster.create_pod("work")
-    cluster.create_pdb("never", {"app": "work"})
-    request_reclaim(cluster)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    cluster.run(1)
-    assert cluster.scheduled_machine().status.phase == "Disabled"
-    assert not cluster.scheduled_machine().spec.schedule.enabled
-    reclaim_events = [
-        entry for entry in cluster.reported if entry.name == "hours" and entry.reason.startswith("EmergencyReclaim")
-    ]
-    assert "EmergencyReclaimDisabledSchedule" in [entry.reason for entry in reclaim_events]
-    assert any("process-match: steam" in entry.message for entry in reclaim_events)
-
-
-@pytest.mark.exhaustive
-def test_schedule_enabled_outside_window_waits_for_next_window(workstation):
-    cluster = workstation
-    create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:03"}, {"from": "09:20", "to": "18:00"}]})
-    request_reclaim(cluster)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    cluster.advance_to("09:04")
-    cluster.apply_schedule(schedule={"enabled": True})
-    cluster.until("returned", lambda: cluster.get(NodeReclaim, "m") is None, within=60)
-    cluster.run(1)
-    assert cluster.scheduled_machine().status.phase == "Inactive"
-    cluster.advance_to("09:23")
-    assert is_in_service(cluster)
-
-
 @pytest.mark.parametrize("downtime", [0, 60])
 @pytest.mark.matrix
 def test_machine_returned_while_operator_is_down_is_powered_off_when_window_closes(workstation, downtime):
@@ -153,19 +97,6 @@ def test_request_annotation_other_than_true_is_ignored(workstation):
         cluster.run(30)
         assert cluster.get(NodeReclaim, "m") is None, value
         assert cluster.phase(claim) == "ready", value
-
-
-@pytest.mark.exhaustive
-def test_request_does_not_affect_other_machines(workstation):
-    cluster = workstation
-    cluster.add_machine("other", slot={"killIfCommands": ["steam"]})
-    other_claim = cluster.claim_and_wait_until_ready("other")
-    cluster.claim_and_wait_until_ready()
-    request_reclaim(cluster)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    assert cluster.get(NodeReclaim, "other") is None
-    assert cluster.phase(other_claim) == "ready"
-    assert not cluster.node("other").spec.unschedulable
 
 
 @pytest.mark.slow

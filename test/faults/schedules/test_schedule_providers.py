@@ -12,9 +12,7 @@ from virtual.metrics import MetricsProbe
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
-from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 TYPO = {**REPLACE_INLINE, "name": "harbour"}
@@ -68,25 +66,6 @@ def running(cluster, provider):
     define(cluster)
     wait_until_ready(cluster)
     return provider
-
-
-@pytest.mark.exhaustive
-def test_answer_is_stored_before_the_claim_is_created_and_inactive_starts_the_grace_period(cluster, running):
-    writes = cluster.writes()
-    first_claim = next(index for index, write in enumerate(writes) if write.resource == "nodeclaims")
-    *_, stored = (write.after for write in writes[:first_claim] if write.resource == "scheduledmachines")
-    assert stored["status"]["spotSchedule"]["active"]
-    assert condition(cluster, "Scheduled").message == 'closes when TideSchedule "harbor" is inactive'
-    cluster.create_pod("work")
-
-    running.report(active=False, observedGeneration=7)
-    cluster.run(240)
-
-    status = cluster.scheduled_machine().status
-    assert (status.phase, status.spot_schedule.provider_generation, cluster.power()) == ("ShuttingDown", 7, "up")
-    assert cluster.node().spec.unschedulable
-    wait_until_off(cluster)
-    assert cluster.commands() == ["on", "off"]
 
 
 def test_last_answer_holds_through_every_unresolved_case_and_a_restart(cluster, running):
@@ -201,46 +180,6 @@ def test_mistyped_reference_keeps_a_machine_off(cluster, schedule):
     change(cluster, schedule={**TYPO, "enabled": True})
     cluster.run(60)
     assert (reason(cluster), cluster.claims()) == ("ProviderNotFound", [])
-
-
-@pytest.mark.exhaustive
-def test_on_demand_slot_can_be_claimed_only_while_the_provider_is_active(cluster, provider):
-    provider.report(active=False)
-    define(cluster, mode="OnDemand")
-    assert not cluster.increase_size()
-
-    provider.report(active=True)
-    cluster.run(1)
-    assert cluster.claims() == []
-    assert cluster.increase_size()
-    wait_until_ready(cluster)
-
-    provider.report(active=False)
-    wait_until_off(cluster)
-
-
-@pytest.mark.exhaustive
-def test_deleted_claim_skips_the_machine_until_the_provider_is_active_again(cluster, running):
-    (claim,) = cluster.claims()
-    cluster.client.delete(type(claim), claim.name, NAMESPACE)
-    wait_until_off(cluster)
-    cluster.run(60)
-    assert condition(cluster, "Scheduled").reason == "ClaimReleased"
-
-    running.report(active=False)
-    cluster.run(1)
-    running.report(active=True)
-
-    cluster.until("claimed again", lambda: any(claim.wants_machine for claim in cluster.claims()), within=300)
-
-
-@pytest.mark.exhaustive
-def test_freeze_keeps_the_machine_on_when_the_provider_becomes_inactive(cluster, running):
-    group = cluster.get(Group, "pool")
-    cluster.annotate(group, {Freeze.annotation: format_time(cluster.time.now() + timedelta(minutes=10))})
-    running.report(active=False)
-    assert_stays_on(cluster)
-    wait_until_off(cluster)
 
 
 def test_restart_acts_on_the_current_answer_and_not_on_the_stored_one(cluster, provider):

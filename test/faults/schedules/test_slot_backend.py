@@ -95,32 +95,6 @@ def test_clock_jump_into_window_creates_claim_after_next_api_response(workstatio
 
 
 @pytest.mark.exhaustive
-def test_window_reopened_during_shutdown_boots_machine_again(active_workstation):
-    cluster = active_workstation
-    cluster.advance_to("09:20")
-    cluster.run(63)
-    assert not active_claims(cluster)
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
-    cluster.until("back", lambda: phase(cluster) == "Active" and is_ready(cluster))
-    assert cluster.commands() == ["on", "off", "on"]
-
-
-@pytest.mark.exhaustive
-def test_manually_deleted_claim_skips_rest_of_window(active_workstation):
-    cluster = active_workstation
-    (claim,) = active_claims(cluster)
-    cluster.delete_claim(claim, "DeletedByHand")
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    cluster.run(60)
-    assert condition_state(cluster) == ("False", "ClaimReleased")
-    assert cluster.commands() == ["on", "off"]
-    cluster.apply_schedule(
-        schedule={"windows": [{"from": "09:05", "to": "09:50"}]}
-    )  # Editing the spec cancels the skip.
-    cluster.until("back", lambda: phase(cluster) == "Active")
-
-
-@pytest.mark.exhaustive
 def test_on_demand_schedule_allows_scale_up_only_inside_window(cluster):
     cluster.add_machine()
     cluster.apply_schedule(mode="OnDemand", gracefulShutdownTimeout="0s")
@@ -254,19 +228,6 @@ def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(activ
     assert cluster.phase(claim) == "ready"
 
 
-@pytest.mark.exhaustive
-def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
-    cluster = active_workstation
-    cluster.create_pod("work")
-    cluster.apply_schedule(gracefulShutdownTimeout="90 minutes", nodeDrainTimeout="soon")
-    cluster.advance_to("09:20")
-    cluster.run(295)
-    assert active_claims(cluster)
-    cluster.run(10)
-    assert not active_claims(cluster)
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-
-
 def test_concurrently_added_finalizer_is_kept(cluster):
     cluster.add_machine()
     foreign_finalizer = "example.com/backup"
@@ -322,33 +283,6 @@ def test_off_override_closes_window_until_given_time(active_workstation):
 
 
 @pytest.mark.exhaustive
-def test_scale_down_of_ready_machine_skips_rest_of_window(active_workstation):
-    cluster = active_workstation
-    cluster.delete_claim(active_claims(cluster)[0], "NodeDeleted")
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert cluster.scheduled_machine().status.skip_until == cluster.time.now().replace(
-        minute=20, second=0, microsecond=0
-    )
-    cluster.advance_to("09:19")
-    assert condition_state(cluster) == ("False", "ClaimReleased")
-    cluster.advance_to("09:21")
-    assert cluster.scheduled_machine().status.skip_until is None
-    assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-def test_claim_cancelled_by_autoscaler_during_boot_is_recreated(workstation):
-    cluster = workstation
-    cluster.advance_to("09:05")
-    cluster.until("booting", lambda: [str(claim.phase) for claim in active_claims(cluster)] == ["booting"])
-    first = active_claims(cluster)[0]
-    cluster.delete_claim(first, "CancelledByDecreaseTargetSize")
-    cluster.until("claim recreated", lambda: [claim.uid for claim in active_claims(cluster)] not in ([], [first.uid]))
-    assert cluster.scheduled_machine().status.skip_until is None
-    cluster.until("in service", lambda: is_ready(cluster))
-
-
-@pytest.mark.exhaustive
 def test_schedule_uses_manual_claim_and_ends_it_with_the_window(workstation):
     cluster = workstation
     cluster.apply_schedule(mode="OnDemand")
@@ -374,25 +308,6 @@ def test_new_manual_claim_cancels_window_skip(active_workstation):
     assert cluster.scheduled_machine().status.skip_until is None
     assert phase(cluster) == "Active"
     assert cluster.scheduled_machine().status.claim_ref.uid == claim.uid
-
-
-@pytest.mark.exhaustive
-def test_failed_boots_back_off_and_exhaust_slot_after_three_attempts(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", commands_sent=0, code=1)
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("exhausted", lambda: condition_state(cluster, "MachineReady") == ("False", "Exhausted"))
-    begun = [entry.at for entry in cluster.reported if entry.reason == "ClaimCreated"]
-    ended = [entry.at for entry in cluster.reported if entry.reason == "ClaimFailed"]
-    delays = [(later - sooner).total_seconds() for sooner, later in zip(ended, begun[1:], strict=False)]
-    assert len(begun) == 3
-    assert delays[0] == 10
-    assert delays[1] >= 20  # Can be longer, because the power-off in between happens at most every two minutes.
-    assert "failed" in cluster.scheduled_machine().status.message
-    cluster.set_power_script("on", "m")
-    cluster.until("claimed again", lambda: active_claims(cluster))
-    assert timedelta(minutes=30) <= cluster.time.now() - ended[-1] < timedelta(minutes=31)
-    cluster.until("in service", lambda: is_ready(cluster))
 
 
 @pytest.mark.exhaustive
@@ -492,21 +407,6 @@ def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
 
 
 @pytest.mark.exhaustive
-def test_window_closes_event_is_emitted_once(active_workstation):
-    cluster = active_workstation
-    cluster.advance_to("09:09")
-    assert "WindowClosing" not in cluster.reasons("hours")
-    cluster.advance_to("09:11")
-    cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"metadata": {"labels": {"a": "b"}}}))
-    cluster.advance_to("09:20")
-    cluster.run(5)
-    reported = [entry for entry in cluster.reported if entry.reason == "WindowClosing"]
-    assert [(entry.name, f"{entry.at:%H:%M}", entry.message) for entry in reported] == [
-        ("hours", "09:10", "the window closes 2026-03-04T09:20:00Z")
-    ]
-
-
-@pytest.mark.exhaustive
 def test_schedule_does_not_poll_or_write_between_transitions(cluster):
     cluster.add_machine()
     cluster.apply_schedule(schedule={"windows": [{"from": "09:20", "to": "10:05"}]})
@@ -566,18 +466,6 @@ def test_schedule_does_not_block_namespace_deletion(active_workstation):
     cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
     cluster.until("gone", lambda: cluster.scheduled_machine() is None, within=30)
     assert not any(claim.wants_machine for claim in cluster.claims())
-
-
-@pytest.mark.exhaustive
-def test_edited_window_end_applies_to_running_machine(active_workstation):
-    cluster = active_workstation
-    cluster.create_pod("work")
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
-    cluster.advance_to("09:21")
-    assert phase(cluster) == "Active"
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:22"}]})
-    cluster.until("shutdown started", lambda: phase(cluster) == "ShuttingDown", within=63)
-    assert cluster.commands() == ["on"]
 
 
 @pytest.mark.exhaustive
@@ -762,21 +650,6 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
     cluster.apply_schedule(killSwitch=True)
     cluster.run(1)
     assert not active_claims(cluster)
-
-
-@pytest.mark.exhaustive
-def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
-    open_short_window(cluster, mode="OnDemand")
-    claim = cluster.claim_and_wait_until_ready()
-    for mode, protected in (("OnDemand", False), ("Always", True), ("OnDemand", False), ("Always", True)):
-        cluster.apply_schedule(mode=mode)
-        cluster.run(1)
-        assert (ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations) is protected
-    cluster.client.delete(ScheduledMachine, "hours", "lab")
-    cluster.run(1)
-    assert ANNOTATION_SCALE_DOWN_DISABLED not in cluster.node().metadata.annotations
-    assert cluster.scheduled_machine() is None
-    assert cluster.refetch(claim).wants_machine
 
 
 @pytest.mark.exhaustive

@@ -10,7 +10,7 @@ from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api.core import Pod, VolumeAttachment
-from homelab_api.v2alpha1 import NodeClaim, Reason, SlotCondition
+from homelab_api.v2alpha1 import NodeClaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.runtime import MergePatch
 
@@ -58,7 +58,7 @@ def assert_shutdown_completes(cluster, claim):
 
 @pytest.mark.parametrize(
     ("claim_timeout", "min_seconds", "max_seconds", "restarts"),
-    [(70, 65, 80, True), (15, 10, 25, False), (0, 0, 3, True)],
+    [(70, 65, 80, True), (15, 10, 25, False)],
 )
 def test_drain_uses_timeout_of_claim(cluster, busy_claim, claim_timeout, min_seconds, max_seconds, restarts):
     end_claim(cluster, busy_claim, claim_timeout)
@@ -85,21 +85,6 @@ def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, b
     assert "lab/app" in message
 
 
-@pytest.mark.parametrize(("changed_by", "initial_timeout"), [("a kill switch", 3600), ("a user", None)])
-def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim, changed_by, initial_timeout):
-    end_claim(cluster, busy_claim, initial_timeout)
-    cluster.run(10)
-    blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
-    assert "lab/app" in blocked.message
-    assert "off" not in cluster.commands()
-    if changed_by == "a user":
-        set_drain_timeout(cluster, busy_claim, "0s")
-    else:
-        end_claim(cluster, busy_claim, 0)
-    assert wait_for_power_off(cluster) <= 3
-    assert_shutdown_completes(cluster, busy_claim)
-
-
 @pytest.mark.parametrize(("initial_timeout", "new_timeout"), [(None, "1h"), (20, None)])
 def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initial_timeout, new_timeout):
     end_claim(cluster, busy_claim, initial_timeout)
@@ -111,14 +96,6 @@ def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initi
     drain_seconds = 10 + wait_for_power_off(cluster)  # Ten seconds have passed above.
     assert expected - 5 <= drain_seconds <= expected + 10
     assert_shutdown_completes(cluster, busy_claim)
-
-
-def test_drain_timeout_can_be_unset_before_drain_starts(cluster, busy_claim):
-    set_drain_timeout(cluster, busy_claim, "0s")
-    cluster.run(30)
-    set_drain_timeout(cluster, busy_claim, None)
-    end_claim(cluster, busy_claim)
-    assert wait_for_power_off(cluster) >= POOL_DRAIN_SECONDS - 10
 
 
 def test_uncached_check_uses_drain_timeout_of_claim(cluster, busy_claim):

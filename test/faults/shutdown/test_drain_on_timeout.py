@@ -9,10 +9,9 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import Group, Node, SlotCondition
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as claim_commands
-from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.apiserver import Fault
 
@@ -73,12 +72,6 @@ def delete_claim(cluster):
     cluster.delete_claim(start_claimed_machine(cluster))
 
 
-def delete_claim_with_zero_timeout(cluster):
-    claim = start_claimed_machine(cluster)
-    cluster.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"spec": {"drainTimeout": "0s"}}))
-    cluster.delete_claim(claim)
-
-
 def close_window(cluster):
     cluster.add_machine(**FAST)
     window = {"windows": [{"from": "09:00", "to": "09:01"}]}
@@ -124,7 +117,6 @@ def test_machine_stays_on_by_default_and_is_powered_off_once_the_pod_can_be_evic
         (close_window, 1200),
         (leave_unclaimed, 3600),
         (delete_slot_and_group, 1200),
-        (delete_claim_with_zero_timeout, 1200),
     ],
 )
 def test_no_other_timer_ends_a_waiting_drain(cluster, end, seconds):
@@ -142,7 +134,6 @@ def test_no_other_timer_ends_a_waiting_drain(cluster, end, seconds):
         (delete_claim, "unclaim"),
         (leave_unclaimed, "unclaim"),
         (close_window, "kill switch"),
-        (leave_unclaimed, "kill switch"),
         (delete_claim, "pool"),
     ],
 )

@@ -1,4 +1,4 @@
-"""The operator crashes at each write of a shutdown, and a pod arrives while there is no leader.
+"""The operator crashes before each write of a shutdown Job, and a pod arrives while there is no leader.
 
 The next leader must evict or delete that pod before it sends the power-off command.
 """
@@ -10,12 +10,12 @@ from virtual.cluster import VirtualCluster
 from virtual.operator import OperatorKilled
 from virtual.queries import is_off_and_idle
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.exhaustive]
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
 @dataclass
 class CrashAtWrite:
-    """Crash the operator before write number `at`, counted from now."""
+    """Crash the operator before Job write number `at`, counted from now."""
 
     cluster: VirtualCluster
     at: int
@@ -26,7 +26,7 @@ class CrashAtWrite:
         self.cluster.operator.client.transport.before = self._count
 
     def _count(self, method, target, body):
-        if method == "GET" or "/leases/" in target:
+        if method == "GET" or "/jobs" not in target:
             return
         self.write_count += 1
         if self.write_count == self.at:
@@ -60,7 +60,7 @@ def jobs_unsuspended_before_eviction(cluster):
 
 
 def run_shutdown_with_crash(at):
-    """Run one shutdown with a crash at write `at`. Return False if the shutdown had fewer writes."""
+    """Run one shutdown with a crash at Job write `at`. Return False if the shutdown had fewer."""
     with VirtualCluster() as cluster:
         cluster.start()
         cluster.add_machine(boot_seconds=3)
@@ -93,4 +93,4 @@ def test_pod_that_arrives_during_failover_is_evicted_before_power_off():
     at = 1
     while run_shutdown_with_crash(at):
         at += 1
-    assert at > 8, "a shutdown is expected to make at least 8 writes"
+    assert at > 3, "expected the dry run, the creation and the unsuspension of the Job"

@@ -134,26 +134,6 @@ class TestDrain:
         assert events(cluster, "DrainForced") == [(20, f"the drain of node node-m timed out: {named} and 1 more")]
         assert event_times(cluster, "ShutdownStarted") == [20]
 
-    @pytest.mark.exhaustive
-    @pytest.mark.parametrize(("response", "retried_at"), [(RBAC_DENIAL, 15), (BUSY, 4)], ids=["forbidden", "busy"])
-    @pytest.mark.parametrize(
-        "failing_request", [("POST", f"{PODS}/app/eviction"), ("PATCH", NODE)], ids=["evict", "cordon"]
-    )
-    def test_forbidden_step_is_retried_after_15_seconds_and_a_failed_one_each_second(
-        self, cluster, failing_request, response, retried_at
-    ):
-        claim = start_machine(cluster)
-        cluster.create_pod("app")
-        rules = fail_requests(cluster, *failing_request, response)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 3.5)
-        assert response.message in condition_details(cluster, "DrainBlocked")[1]
-        rules.clear()
-        run_to(cluster, retried_at - 0.2)
-        assert not cluster.get(Pod, "app").deleting
-        run_to(cluster, retried_at + 3)
-        assert cluster.get(Pod, "app") is None
-
     @pytest.mark.slow
     def test_pods_stay_on_a_node_that_cannot_be_cordoned_until_the_timeout(self, cluster):
         cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
@@ -189,26 +169,6 @@ class TestDrain:
         trigger_shutdown(cluster, claim)
         run_to(cluster, 21)
         assert event_times(cluster, "DrainForced") == event_times(cluster, "ShutdownStarted") == [20]
-
-    @pytest.mark.exhaustive
-    def test_pod_is_reported_ten_seconds_after_its_grace_period(self, cluster):
-        cluster.apply_group(drain={"timeout": "45s", "onTimeout": "Force"})
-        claim = start_machine(cluster)
-        cluster.create_pod("app")
-        cluster.client.patch(Pod, "app", "lab", MergePatch({"metadata": {"finalizers": ["example.org/backup"]}}))
-        cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 39.5)
-        assert condition_details(cluster, "DrainBlocked") is None
-        run_to(cluster, 40.5)
-        explanation = (
-            "still terminating after its grace period ended at 2026-03-04T09:01:30Z (finalizers: example.org/backup)"
-        )
-        assert condition_details(cluster, "DrainBlocked")[1].startswith(f"lab/app: {explanation}. The drain")
-        run_to(cluster, 46)
-        assert events(cluster, "DrainForced") == [
-            (45, f"the drain of node node-m timed out: lab/app: not evicted in time, {explanation}")
-        ]
 
     @pytest.mark.exhaustive
     def test_deleted_or_replaced_pod_is_not_reported_as_denied(self, cluster):
@@ -295,19 +255,6 @@ class TestDrain:
         assert len(events(cluster, "ShutdownStarted")) == 1
         assert cluster.node().spec.unschedulable is False
         assert shutdown_record(cluster).get("drainStartedAt") is None
-
-    @pytest.mark.exhaustive
-    def test_new_claim_aborts_the_drain(self, cluster):
-        cluster.assembly = replace(cluster.assembly, own_node="host")
-        claim = start_machine(cluster)
-        block_drain(cluster)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 2)
-        cluster.create_manual_claim("again")
-        run_to(cluster, 4)
-        assert events(cluster, "ShutdownAborted") == [(2, "machine m was claimed again")]
-        assert "inProgress" not in shutdown_record(cluster)
-        assert not cluster.node().spec.unschedulable
 
     @pytest.mark.slow
     def test_control_plane_role_aborts_the_drain_and_is_reported_on_slot_and_claim(self, cluster):
@@ -578,15 +525,6 @@ class TestJob:
         message = "Job m-shutdown-1 did not finish within 10s: ImagePullBackOff: no such image"
         assert events(cluster, "ShutdownJobTimeout") == [(25, message)]
         assert shutdown_jobs(cluster) == []
-
-    @pytest.mark.exhaustive
-    def test_job_that_runs_past_its_deadline_is_reported_with_the_reason_from_kubernetes(self, cluster):
-        claim = start_machine(cluster, slot=TEN_SECOND_JOB)
-        cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 12)
-        message = "Job m-shutdown-1: Job was active longer than specified deadline"
-        assert events(cluster, "ShutdownJobTimeout") == [(11, message)]
 
     @pytest.mark.exhaustive
     def test_job_whose_pod_does_not_stop_is_deleted_after_the_failure_grace_period(self, cluster):

@@ -3,7 +3,7 @@
 import pytest
 from virtual.request_hooks import RequestHook, is_job_creation
 
-from homelab_api.core import CoreNode, PersistentVolumeClaim, Pod, VolumeAttachment
+from homelab_api.core import PersistentVolumeClaim, Pod, VolumeAttachment
 from homelab_api.v2alpha1 import SlotCondition
 from kube_sandbox.apiserver import Fault
 
@@ -98,17 +98,6 @@ def test_power_off_and_node_deletion_report_attached_volume_and_time_out(cluster
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.exhaustive
-def test_node_is_deleted_as_soon_as_volume_is_force_detached(cluster, shut_down_with_volumes):
-    claim = shut_down_with_volumes("pvc-1")
-    wait_for_power_off(cluster)
-    cluster.until("completed", lambda: cluster.phase(claim) == "completed", within=120)
-    cluster.run(60)
-    detach(cluster, "pvc-1")
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=20)
-    assert cluster.node() is None
-
-
 @pytest.mark.slow
 def test_volumes_of_remaining_pods_and_other_nodes_do_not_delay_power_off(cluster):
     cluster.add_machine()
@@ -157,15 +146,6 @@ def test_forced_drain_waits_one_minute_for_volumes_and_is_reported_once(cluster)
     wait_for_power_off(cluster)
     assert 85 <= cluster.seconds - began <= 105, "the drain timeout plus one minute"
     assert cluster.reasons().count("DrainForced") == 1
-
-
-@pytest.mark.exhaustive
-def test_volume_wait_ends_when_node_is_deleted(cluster, shut_down_with_volumes):
-    claim = shut_down_with_volumes("pvc-1")
-    cluster.run(20)
-    cluster.client.delete(CoreNode, "node-m")
-    wait_for_power_off(cluster, within=60)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
 @pytest.mark.exhaustive

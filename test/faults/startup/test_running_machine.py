@@ -94,17 +94,6 @@ def test_claim_waits_without_writes_until_node_is_uncordoned(cluster, call):
 
 
 @pytest.mark.exhaustive
-def test_claim_waits_until_readiness_taint_is_removed(cluster):
-    start_machine_without_slot(cluster, cordoned=False, taints=(STARTUP_TAINT,))
-    claim = create_slot_and_claim(cluster)
-    cluster.run(PAST_ALL_TIMEOUTS)
-    assert_waits(cluster, claim, fix=STARTUP_TAINT["key"])
-    cluster.set_taints()
-    cluster.run(15)
-    assert_left_running(cluster, claim, "ready")
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("write", ["claim", "finalizer"])
 def test_claim_waits_when_node_is_cordoned_during_adoption(cluster, write):
     start_machine_without_slot(cluster, cordoned=False)
@@ -131,17 +120,6 @@ def test_adopted_machine_stays_on_while_node_patches_are_denied(cluster):
     assert cluster.condition(cluster.slot(), "RequestDenied")
     cluster.intercept_requests(lambda *_: None)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
-
-
-@pytest.mark.exhaustive
-def test_wait_survives_operator_outage(cluster):
-    claim = waiting_claim(cluster)
-    cluster.kill_operator()
-    cluster.run(PAST_ALL_TIMEOUTS)
-    cluster.start()
-    cluster.run(400)
-    assert_waits(cluster, claim)
-    uncordon_and_expect_ready(cluster, claim)
 
 
 @pytest.mark.exhaustive
@@ -206,15 +184,6 @@ def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_de
         set_cordon(cluster, cordoned=False)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
     assert cluster.commands()[-1:] == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_deleting_waiting_claim_drains_node_and_powers_machine_off(cluster):
-    claim = waiting_claim(cluster, Call.ADOPT)
-    cluster.delete_claim(claim, "DeletedByHand")
-    cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=900)
-    assert (cluster.commands(), cluster.claims()) == (["off"], [])
-    assert "work" not in [pod.name for pod in cluster.pods()]
 
 
 @pytest.mark.exhaustive

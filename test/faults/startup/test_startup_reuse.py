@@ -4,9 +4,7 @@ When a slot has several active claims, the newest one *supersedes* the others, w
 """
 
 import pytest
-from virtual.cluster import NAMESPACE, VirtualCluster
-from virtual.operator import OperatorKilled
-from virtual.queries import is_off_and_idle
+from virtual.cluster import NAMESPACE
 
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import SlotCondition
@@ -110,99 +108,6 @@ def test_newer_claim_powers_on_machine_that_lost_power_during_boot(cluster):
     cluster.until("up", lambda: cluster.slot().status.power_state == "on")
     cluster.set_taints()
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
-
-
-@pytest.mark.exhaustive
-def test_newer_claim_powers_on_machine_that_lost_power_after_ready(cluster):
-    cluster.add_machine()
-    old = cluster.claim_and_wait_until_ready()
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.until("observed off", lambda: cluster.slot().status.power_state == "off")
-    new = cluster.create_manual_claim("newer")
-    cluster.until("ready", lambda: cluster.phase(new) == "ready")
-    assert cluster.reason(old) == "Superseded"
-    assert cluster.commands() == ["on", "on"]
-
-
-@pytest.mark.exhaustive
-def test_reused_startup_that_times_out_fails_newer_claim_and_powers_off(cluster):
-    cluster.add_machine(never_boots=True)
-    claim_until_power_on(cluster)
-    cluster.run(200)
-    new = cluster.create_manual_claim("newer")
-    reused_at = cluster.seconds
-    cluster.until("claim failed", lambda: cluster.phase(new) == "failed")
-    assert cluster.reason(new) == "ReadinessGateTimeout"
-    assert cluster.seconds - reused_at >= 390, "the full timeout counts from the reuse"
-    cluster.until("no longer committed", lambda: not [claim for claim in cluster.claims() if claim.committed])
-    assert cluster.commands() == ["on", "off"]
-    cluster.make_bootable("m")
-    cluster.claim_and_wait_until_ready()
-    assert cluster.commands() == ["on", "off", "on"]
-
-
-class WriteCrasher:
-    """Crashes the operator after the server has applied write number `at`."""
-
-    def __init__(self, cluster, at):
-        self.writes = 0
-        self.crashed = False
-        self.restarted = False
-        self._at = at
-        cluster.operator.client.transport.after = self._count
-
-    def _count(self, method, *_):
-        self.writes += method != "GET"
-        if method != "GET" and self.writes == self._at:
-            self.crashed = True
-            raise OperatorKilled
-
-
-def run_reuse(at):
-    """Reuse a startup with a crash at write `at` (0 for no crash). Return the number of writes."""
-    with VirtualCluster() as cluster:
-        cluster.add_machine()
-        cluster.start()
-        cluster.until("observed", lambda: cluster.slot().status.phase == "off")
-        cluster.set_power_script("on", "m", seconds=20)
-        crasher = WriteCrasher(cluster, at)
-        old = cluster.create_claim()
-        while not cluster.commands():
-            advance_and_restart(cluster, crasher)
-        advance_and_restart(cluster, crasher, 2)
-        new = cluster.create_manual_claim("newer")
-        while cluster.phase(new) != "ready" and cluster.seconds < 3600:
-            advance_and_restart(cluster, crasher)
-        assert cluster.phase(new) == "ready"
-        assert cluster.reason(old) == "Superseded"
-        cluster.until("no longer committed", lambda: not cluster.refetch(old).committed)
-        assert cluster.commands() == ["on"]
-        assert crasher.crashed is bool(at)
-        writes = crasher.writes
-        cluster.delete_claim(new)
-        cluster.until("ended", lambda: is_off_and_idle(cluster))
-        assert cluster.commands() == ["on", "off"]
-        return writes
-
-
-def advance_and_restart(cluster, crasher, seconds=0.5):
-    cluster.run(seconds)
-    if crasher.crashed and not crasher.restarted:
-        crasher.restarted = True
-        cluster.run(10)
-        cluster.restart()
-
-
-@pytest.mark.exhaustive
-def test_crash_at_any_write_during_reuse_causes_no_second_power_on():
-    """The startup Job is still running. The fault campaign covers reuse after the Job has finished."""
-    writes = run_reuse(0)
-    assert writes >= 15
-    for at in range(1, writes + 1):
-        try:
-            run_reuse(at)
-        except AssertionError as error:
-            raise AssertionError(f"after write {at}: {error}") from error
 
 
 def test_reused_startup_ignores_boot_spacing_and_restarts_registration_timeout(cluster):

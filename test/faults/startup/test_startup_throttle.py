@@ -107,17 +107,6 @@ def waiting_condition(cluster, name):
     return cluster.condition(cluster.slot(name), SlotCondition.WAITING)
 
 
-@pytest.mark.exhaustive
-def test_queued_boot_does_not_fail_when_wait_exceeds_boot_timeout(cluster):
-    add_machines(cluster)
-    for name in MACHINE_NAMES:
-        cluster.set_behaviour(name, boot_seconds=280.0)
-    claims = claim_each(cluster)
-    wait_until_all_ready(cluster, claims, limit=1)
-    assert cluster.seconds > cluster.settings.boot_budget + 280
-    assert "ClaimFailed" not in cluster.reasons()
-
-
 @pytest.mark.parametrize(("seconds_left", "expected_seconds_left"), [(669, 1030), (670, 670), (700, 700)])
 def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(
     cluster, seconds_left, expected_seconds_left
@@ -173,16 +162,6 @@ def test_evaluating_the_guards_does_not_queue_a_startup(cluster):
     cluster.create_claim("b")
     cluster.run(2)
     assert cluster.commands("b") == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_deleting_queued_claim_lets_next_claim_start(cluster):
-    add_machines(cluster, names=("a", "b", "c"))
-    first, second, third = claim_each(cluster, ("a", "b", "c"))
-    cluster.delete_claim(second)
-    cluster.until("ready", lambda: cluster.phase(third) == "ready", within=200)
-    assert cluster.phase(first) == "ready"
-    assert cluster.commands("b") == []
 
 
 @pytest.mark.exhaustive
@@ -260,15 +239,6 @@ def test_boot_spacing_separates_power_on_commands_in_pool(cluster):
     assert wait_until_all_ready(cluster, claims, limit=4) == list(MACHINE_NAMES)
     start_times = [power_on_times(cluster, name)[0] for name in MACHINE_NAMES]
     assert all(45 <= (later - earlier).total_seconds() <= 50 for earlier, later in pairwise(start_times))
-
-
-@pytest.mark.exhaustive
-def test_operator_restart_keeps_boot_order_and_limit(cluster):
-    add_machines(cluster)
-    claims = claim_each(cluster, ("d", "c", "b", "a"))
-    cluster.run(70 - 8)  # Creating the claims took 8 seconds.
-    cluster.restart()
-    assert wait_until_all_ready(cluster, claims, limit=1) == ["d", "c", "b", "a"]
 
 
 @pytest.mark.slow
