@@ -69,6 +69,11 @@ REQUESTS = {
     "eviction": (RequestPattern("POST", r".*/eviction"), "shutdown"),
     "pod delete": (RequestPattern("DELETE", r".*/pods/[^/]+"), "drain"),
     "claims read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims"), "shutdown"),
+    "claim read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims/[^/]+"), "gate"),
+    "group read": (RequestPattern("GET", rf"{API_PREFIX}/groups/[^/]+"), "drain"),
+    "job read": (RequestPattern("GET", r".*/jobs/[^/]+"), "boot"),
+    "pods of the pool read": (RequestPattern("GET", r"/api/v1/namespaces/lab/pods"), "cancelled"),
+    "kubelet lease read": (RequestPattern("GET", r".*/leases/[^/]+"), "return"),
     "volume attachments read": (RequestPattern("GET", r".*/volumeattachments"), "shutdown"),
 }
 """Maps each kind of request to its matcher and one of the `OPERATIONS` that make it.

@@ -64,6 +64,34 @@ def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(clus
     cluster.until("ready", lambda: cluster.phase(next_claim) == "ready", step=5)
 
 
+@pytest.mark.parametrize(
+    ("phase", "forged"),
+    [
+        (
+            "ready",
+            {"energy": {"openInterval": {"from": "0001-01-02T00:00:00Z", "watts": 2**62}, "totalJoules": 2**63 - 1}},
+        ),
+        (
+            "ready",
+            {
+                "energy": {
+                    "openInterval": {"from": "9999-12-31T23:59:59Z", "source": None},
+                    "days": [{"date": "not a date", "onSeconds": 1, "joules": 1}],
+                }
+            },
+        ),
+    ],
+    ids=case_id,
+)
+def test_forged_slot_status_does_not_change_power_commands(cluster, phase, forged):
+    claim = claim_in_phase(cluster, phase)
+    cluster.client.patch(Node, "m", "lab", MergePatch({"status": forged}), subresource="status")
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.delete_claim(claim)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+
+
 def test_hostile_node_condition_is_truncated_and_sanitized(cluster):
     cluster.add_machine(
         boot_seconds=20, startup_taints=({"key": "t", "effect": "NoSchedule"},), startup_taints_clear=None

@@ -64,6 +64,24 @@ def cordon(cluster, *, unschedulable):
     cluster.client.patch(CoreNode, "node-m", None, patch)
 
 
+def test_newer_slot_with_same_node_name_is_invalid(cluster):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.run(2)
+    duplicate = cluster.slot_body("twin", kubernetesNodeName="node-m")
+    duplicate["spec"]["startupPodSpec"]["command"] = ["on", "m"]
+    duplicate["spec"]["shutdownPodSpec"]["command"] = ["off", "m"]
+    cluster.client.create_json(Node, duplicate, "lab")
+    second = cluster.create_claim("twin")
+    cluster.run(5)
+    assert cluster.reason(second) == "InvalidSlot"
+    cluster.run(1800)
+    condition = cluster.condition(cluster.slot("twin"), "InvalidSlot")
+    assert condition.reason == "NodeNameTaken"
+    assert cluster.phase(claim) == "ready"
+    assert job_commands(cluster) == ["on"]
+
+
 def test_late_heartbeats_after_power_off_do_not_cause_second_shutdown(cluster):
     """Delayed heartbeats can make a node look alive after its machine has powered off."""
     cluster.add_machine()

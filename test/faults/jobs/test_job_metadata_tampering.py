@@ -51,7 +51,7 @@ def test_modified_startup_job_is_still_tracked_and_blocks_scale_up(cluster, rewr
 
 @pytest.mark.parametrize(
     ("rewrite", "restarted"),
-    [("labels", True), ("labels and owners", True)],
+    [("labels", True), ("another kind", True), ("labels and owners", True)],
 )
 def test_modified_shutdown_job_is_not_duplicated(cluster, rewrite, restarted):
     cluster.add_machine()

@@ -66,6 +66,15 @@ def test_machine_with_kept_node_has_time_for_slow_boot(cluster):
     assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
 
 
+@pytest.mark.exhaustive
+def test_claim_fails_if_machine_with_kept_node_does_not_boot(cluster):
+    power_off(cluster, boot(cluster))
+    cluster.make_unbootable("m")
+    claim = cluster.create_claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=10)
+    assert "did not register" in cluster.refetch(claim).status.message
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("is_scaled_down", [False, True])
 @pytest.mark.matrix

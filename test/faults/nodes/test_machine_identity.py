@@ -63,6 +63,21 @@ def test_wrong_machine_neither_makes_claim_ready_nor_is_powered_off(cluster):
 
 
 @pytest.mark.exhaustive
+def test_slots_recover_when_machine_gets_its_own_node_name_back(cluster):
+    claim = boot_wrong_machine(cluster)
+    cluster.delete_claim(claim)
+    cluster.run(300)
+    claim_b = cluster.create_claim("b")
+    cluster.rename_node("b", "node-b")
+    cluster.call_in_loop(cluster.simulated_machine("b").reboot)
+    cluster.until("b is ready", lambda: cluster.phase(claim_b) == "ready", within=900)
+    cluster.until("a's claim is over", lambda: cluster.phase(claim) == "gone", within=1800)
+    assert not cluster.condition(cluster.slot("a"), "WrongMachine")
+    assert cluster.power("b") == "up"
+    assert cluster.phase(claim_b) == "ready"
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("adopts", [False, True])
 def test_unclaimed_wrong_machine_is_neither_adopted_nor_powered_off(cluster, adopts):
     cluster.apply_group(adoptRunningMachines=adopts)
@@ -210,8 +225,10 @@ def rotate_node_names(cluster, new_node_of):
 
 
 @pytest.mark.exhaustive
-def test_machines_with_swapped_node_names_are_not_powered_off(cluster):
-    new_node_of = {"a": "b", "b": "a"}
+@pytest.mark.parametrize(
+    "new_node_of", [{"a": "b", "b": "a"}, {"a": "b", "b": "c", "c": "a"}], ids=["swapped", "rotated"]
+)
+def test_machines_with_swapped_node_names_are_not_powered_off(cluster, new_node_of):
     claims = rotate_node_names(cluster, new_node_of)
     for name, other in new_node_of.items():
         condition = cluster.condition(cluster.slot(other), "WrongMachine")

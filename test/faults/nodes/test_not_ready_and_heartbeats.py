@@ -126,6 +126,28 @@ def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(
     assert "off, hung or disconnected" in cluster.refetch(claim).status.message
 
 
+def test_each_heartbeat_of_flapping_kubelet_resets_grace_period(cluster):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    for round_ in range(2):
+        cluster.set_behaviour("m", kubelet_hung=True)
+        cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
+        cluster.run(600)
+        cluster.call_in_loop(
+            lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady")
+        )
+        cluster.set_behaviour("m", kubelet_hung=False)
+        cluster.until(
+            "heartbeat resumes", lambda: not cluster.condition(cluster.refetch(claim), "MachineObservedOff"), within=90
+        )
+        assert find_condition(cluster.refetch(claim), "MachineObservedOff").reason == "HeartbeatResumed"
+        if round_ % 2:
+            set_kubelet_ready(cluster, ready=True)
+    cluster.run(1200)
+    assert cluster.phase(claim) == "ready"
+    assert cluster.commands() == ["on"]
+
+
 @pytest.mark.usefixtures("no_node_lifecycle_controller")
 def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(cluster):
     cluster.add_machine()

@@ -45,6 +45,28 @@ def test_mass_failure_is_reported_and_clears_when_half_of_machines_return(cluste
     assert all(cluster.phase(outage_claims[name]) == "ready" for name in SLOT_NAMES[:3])
 
 
+@pytest.mark.exhaustive
+def test_suspect_pool_delays_and_staggers_claim_failures_but_not_user_requests(cluster, outage_claims):
+    detected_at = cluster.seconds
+    cluster.delete_claim(outage_claims["m0"])
+    spare_claim = cluster.create_claim("spare")
+    cluster.until("startup is not delayed", lambda: cluster.phase(spare_claim) == "ready", within=300)
+    cluster.until("off", lambda: job_commands(cluster, "m0") == ["on", "off"], within=300)
+    cluster.restart()
+    window = cluster.settings.boot_window()
+    cluster.run(2 * window - (cluster.seconds - detected_at) - 30)
+    assert slots_with_machine_gone(cluster, outage_claims) == [], "each claim's grace period follows the pool's delay"
+    failed_at = {}
+    while len(failed_at) < 3:
+        assert cluster.seconds - detected_at < 2 * window + 200
+        for name in slots_with_machine_gone(cluster, outage_claims):
+            failed_at.setdefault(name, cluster.seconds)
+        cluster.run(1)
+    times = sorted(failed_at.values())
+    assert all(later - earlier >= 9 for earlier, later in itertools.pairwise(times)), f"not about 10 s apart: {times}"
+    assert all(job_commands(cluster, name) == ["on"] for name in SLOT_NAMES[1:])
+
+
 def boot_and_cut_power(cluster, count):
     """Boot `count` machines, cut their power and return their claims by slot name."""
     names = [f"m{number}" for number in range(count)]

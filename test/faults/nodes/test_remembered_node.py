@@ -11,6 +11,7 @@ from virtual.stalling import memory_controller_stalled
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node, SlotCondition
+from homelab_autoscaler.provider.template import template_node
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode
@@ -22,6 +23,7 @@ ANNOTATIONS = {"example.com/rack": 'top "left" ü'}
 TAINT = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
 EVERYTHING = (LABELS, ANNOTATIONS, [TAINT])
 NOTHING = ({}, {}, [])
+GPU = "nvidia.com/gpu"
 
 
 def edit_node(cluster, **metadata):
@@ -261,3 +263,27 @@ def test_unreadable_record_is_reported_and_rebuilt(cluster):
     cluster.run(1)
     assert "AnnotationUnreadable" in cluster.reasons("m")
     assert RememberedNode.read(cluster.slot()).labels == LABELS
+
+
+@pytest.mark.exhaustive
+def test_template_keeps_gpu_through_a_short_boot_and_forgets_a_removed_one(cluster):
+    def template():
+        view = cluster.provider()[0].view("pool")
+        return template_node(view.group, view.slots, [])
+
+    adopt(cluster)
+    edit_node(cluster, labels={names.LABEL_ARCH: "arm64"})
+    resources = {"status": {"allocatable": {GPU: "1", "ephemeral-storage": "100Gi"}}}
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(resources), subresource="status")
+    cluster.run(1)
+    power_off(cluster)
+    node = template()
+    assert (node.status.nodeInfo.architecture, node.metadata.labels["gpu"]) == ("arm64", "yes")
+    assert [node.status.allocatable[name].string for name in (GPU, "ephemeral-storage")] == ["1", "100Gi"]
+    assert [taint.key for taint in node.spec.taints] == [TAINT["key"]]
+    cluster.claim_and_wait_until_ready()  # The simulated machine has no device plugin.
+    for _ in range(3):
+        power_cycle(cluster)
+        assert GPU in template().status.allocatable
+        cluster.run(610)
+    assert GPU not in template().status.allocatable

@@ -75,6 +75,25 @@ def test_changing_node_name_does_not_leak_machine(cluster, phase):
     assert_clean_power_cycle(cluster, claim, phase)
 
 
+@pytest.mark.exhaustive
+def test_renamed_slot_powers_off_under_old_name_first(cluster):
+    """A rename in Git deletes the slot and creates another one for the same node at the same time."""
+    claim_in_phase(cluster, "ready")
+    cluster.run(1)  # Slots created in the same second are ordered by UID, which is random.
+    body = cluster.slot_body("m")
+    body["metadata"]["name"] = "renamed"
+    cluster.client.delete(Node, "m", "lab")
+    cluster.client.create_json(Node, body, "lab")
+    cluster.until("the new one waits", lambda: "InvalidSlot" in cluster.reasons("renamed"))
+    cluster.until("the old one is gone", lambda: cluster.slot("m") is None)
+    assert cluster.power() == "off"
+    assert cluster.commands() == ["on", "off"]
+    next_claim = cluster.claim_and_wait_until_ready("renamed")
+    assert cluster.commands() == ["on", "off", "on"]
+    cluster.delete_claim(next_claim)
+    cluster.until("off", lambda: cluster.phase(next_claim) == "gone")
+
+
 def test_deleting_duplicate_slot_keeps_machine_on(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

@@ -197,7 +197,7 @@ def test_hostile_annotation_is_named_in_a_short_event_and_leaves_the_machine_on(
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("kind", "value"),
-    [("slot", "digits"), ("claim", "far"), ("node", "digits"), ("group", "far")],
+    [("slot", "digits"), ("claim", "far"), ("node", "digits"), ("job", "digits"), ("group", "far")],
 )
 def test_hostile_annotations_do_not_affect_another_pool(cluster, kind, value):
     text = {"digits": "9" * 5000, "far": '{"until":"2969-01-01T00:00:00Z"}'}[value]

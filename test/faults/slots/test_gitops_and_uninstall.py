@@ -65,6 +65,17 @@ def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(clu
     assert cluster.node() is not None, "the node of a machine that may be on is left alone"
 
 
+@pytest.mark.exhaustive
+def test_namespace_deletion_completes_after_manual_power_off(cluster):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    cluster.until("the claim reports NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+    cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.claims() == [])
+    assert (cluster.commands(), cluster.power()) == (["on", "off"], "off"), "the power-off is the button press"
+
+
 @pytest.mark.slow
 def test_running_machines_can_be_listed_at_every_uninstall_step(cluster):
     """Delete the namespace, the slots and then the CRDs. The listing falls back to node labels."""

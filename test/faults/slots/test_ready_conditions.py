@@ -4,13 +4,43 @@ from dataclasses import replace
 
 import pytest
 
+from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 
 
 def state(obj, condition_type="Ready"):
     assert obj.status.observed_generation == obj.metadata.generation
     return next(f"{entry.status} {entry.reason}" for entry in obj.status.conditions if entry.type == condition_type)
+
+
+@pytest.mark.exhaustive
+def test_slot_and_schedule_are_ready_before_during_and_after_window(cluster):
+    cluster.add_machine()
+    cluster.apply_schedule()
+
+    def states_at(time):
+        cluster.advance_to(time)
+        cluster.run(10)
+        return state(cluster.scheduled_machine()), state(cluster.slot()), state(cluster.slot(), "Usable").split()[0]
+
+    assert states_at("09:01") == ("True ScheduleInactive", "True InIntendedState", "False")
+    assert states_at("09:05") == ("False MachineNotReady", "False Progressing", "False")
+    assert [state(claim) for claim in cluster.claims()] == ["False StartupJobCreated"]
+    assert states_at("09:10") == ("True MachineReady", "True InIntendedState", "True")
+    cluster.create_pod("work")  # An empty node would get no grace period.
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
+    assert states_at("09:12") == ("True NodeNotReady", "True InIntendedState", "False")
+    assert states_at("09:21")[0] == "True GracePeriodActive"
+    assert states_at("09:25")[:2] == ("True GracePeriodActive", "False Progressing")
+    assert states_at("09:35") == ("True ScheduleInactive", "True InIntendedState", "False")
+    assert state(cluster.get(Group, "pool")) == "True SlotsFound"
+
+    writes = cluster.operator.client.transport.writes
+    before = len(writes)
+    cluster.run(900)
+    assert writes[before:] == []
 
 
 @pytest.mark.exhaustive

@@ -18,7 +18,7 @@ from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
-from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim
+from homelab_api.v2alpha1 import Call, ClaimCondition, Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
 
 CILIUM_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
@@ -204,6 +204,65 @@ def test_readiness_gate_timeout_removes_operator_cordon(cluster):
         annotation_value(operator_writes_to(cluster, CoreNode, "node-m", since)[0].after, names.ANNOTATION_CORDONED_BY)
         is None
     )
+
+
+@pytest.mark.exhaustive
+def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
+    """Attempts are counted per Job, not per reconcile. The pause ends on time without polling."""
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    cluster.delete_claim(claim)
+    cluster.until("attempt limit reached", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
+    last = cluster.refetch(claim).status
+    assert last.shutdown_attempts == 3
+    assert last.attempt == 1
+    assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts") == [1, 2, 3]
+    warnings = [entry for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"]
+    assert {(entry.name, entry.type) for entry in warnings} == {(claim.name, "Warning")}
+    assert cluster.slot().status.phase == "draining"
+    assert cluster.refetch(claim).committed
+    assert cluster.condition(cluster.slot(), "NeedsHuman")
+    assert shutdown_job_count(cluster) == 3
+    since, reconciles = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["slot"]
+    pause_end = last.last_shutdown_attempt_at + timedelta(seconds=1800)
+    cluster.run((pause_end - cluster.clock.now()).total_seconds() - 5)
+    assert shutdown_job_count(cluster) == 3
+    assert [write for write in operator_writes_to(cluster, NodeClaim, claim.name, since) if write.subresource] == []
+    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 25, (
+        "only resyncs and Job deletions trigger reconciles"
+    )
+    cluster.run(10)
+    assert shutdown_job_count(cluster) == 4
+    assert cluster.refetch(claim).status.shutdown_attempts == 1
+    assert cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN).reason == "ShutdownResumed"
+    assert not cluster.condition(cluster.slot(), "NeedsHuman")
+    cluster.scripts.scripts.clear()
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert cluster.slot().status.last_claim.reason == "NodeDeleted"
+    assert job_commands(cluster) == ["on", "off"]
+    again = cluster.create_claim()
+    cluster.until("attempt number set", lambda: cluster.refetch(again).status.attempt)
+    assert cluster.refetch(again).status.attempt == 1, "shutdown attempts do not count as startup attempts"
+
+
+@pytest.mark.exhaustive
+def test_shutdown_attempts_without_claim_reset_when_machine_is_off(cluster):
+    cluster.add_machine(on=True)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    cluster.until("attempt limit reached", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
+    reconciles = cluster.operator.reconcile_counts["slot"]
+    cluster.run(900)
+    assert shutdown_job_count(cluster) == 3
+    assert cluster.reasons("m").count("NeedsHuman") == 1
+    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 20, "the pause must not be a busy loop"
+    assert {entry.name for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"} == {"m"}
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.until("off", lambda: cluster.slot().status.phase == "off")
+    cluster.scripts.scripts.clear()
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+    cluster.until("off again", lambda: job_commands(cluster) == ["off"], within=300)
+    assert shutdown_job_count(cluster) == 4
 
 
 def shutdown_job_count(cluster):

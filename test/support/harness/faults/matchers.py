@@ -29,11 +29,7 @@ def _metadata(body: dict[str, Any], field: str) -> Any:
 
 
 takes_lock = _match_patch("slots", "", lambda body: _metadata(body, "annotations").get(names.ANNOTATION_LOCK))
-sets_attempt = _match_patch("nodeclaims", "status", lambda body: "attempt" in body["status"])
 counts_shutdown = _match_patch("nodeclaims", "status", lambda body: "shutdownAttempts" in body["status"])
-sets_last_claim = _match_patch("slots", "status", lambda body: "lastClaim" in body["status"])
-labels_node = _match_patch("nodes", "", lambda body: _metadata(body, "labels").get(names.LABEL_NODE))
-clears_deadline = _match_patch("nodeclaims", "", lambda body: "deadlineAt" in body.get("spec", {}))
 
 
 def sets_phase(phase: str) -> Callable[[ProxyRequest], bool]:
