@@ -73,6 +73,18 @@ def test_expiry_before_boot_sends_no_power_command(cluster):
 
 
 @pytest.mark.exhaustive
+def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster):
+    cluster.add_machine()
+    claim = expiring_claim(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.kill_operator()
+    cluster.run(3 * LIFETIME_SECONDS)
+    cluster.start()
+    cluster.until("deleting", lambda: cluster.refetch(claim).deleting, within=5)
+    assert_completes(cluster, ["on", "off"])
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("new_lifetime", [2 * LIFETIME_SECONDS, None])
 def test_changed_expiry_replaces_original_expiry(cluster, new_lifetime):
     cluster.add_machine()

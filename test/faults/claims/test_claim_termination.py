@@ -159,6 +159,23 @@ def claim_with_unconfirmed_shutdown(cluster):
     return claim
 
 
+@pytest.mark.exhaustive
+def test_deleted_claim_with_unconfirmed_shutdown_keeps_reason_and_reports_power_unknown(cluster):
+    cluster.add_machine(join_refused=True)
+    claim = cluster.create_claim()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
+    statuses = record_statuses(cluster, claim)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
+    assert last_claim(cluster).reason == "NodeDeleted"
+    final_conditions = {entry["type"]: (entry["status"], entry["reason"]) for entry in statuses[-1]["conditions"]}
+    assert final_conditions["PowerUnknown"] == ("True", "ShutdownNotConfirmed")
+    assert cluster.reasons("m").count("PowerUnknown") == 1
+    assert final_conditions["MachineObservedOff"] == ("Unknown", "ShutdownNotConfirmed")
+    assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("resolution", ["seen on", "a shutdown that works", "abandoned"])
 @pytest.mark.matrix

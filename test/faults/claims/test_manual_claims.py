@@ -8,10 +8,16 @@ from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import Job
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
+
+
+def set_deadline(cluster, claim, after):
+    at = format_time(cluster.clock.now() + timedelta(seconds=after))
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"deadlineAt": at}}))
 
 
 def spec_of(cluster, claim):
@@ -56,6 +62,41 @@ def test_claim_that_never_starts_fails_at_deadline_and_frees_slot(cluster):
     next_claim = cluster.create_claim()
     cluster.until("attempt number set", lambda: cluster.refetch(next_claim).status.attempt)
     assert cluster.refetch(next_claim).status.attempt == 1, "no boot was attempted, so none counts as failed"
+
+
+@pytest.mark.exhaustive
+def test_no_deadline_condition_clears_when_deadline_is_set_or_boot_ends(cluster):
+    cluster.add_machine("a")
+    cluster.add_machine()
+    cluster.run(1)
+    ready = cluster.create_manual_claim("ready", "a")
+    add_foreign_lock(cluster, "scale-up", 86400)
+    claim = cluster.create_manual_claim("mine")
+    cluster.run(60)
+    assert cluster.condition(cluster.refetch(claim), "NoDeadline")
+    set_deadline(cluster, claim, 600)
+    cluster.run(1)
+    assert cluster.refetch(claim).condition("NoDeadline").reason == "DeadlineSet"
+    assert cluster.refetch(claim).status.observed_generation == cluster.refetch(claim).metadata.generation == 2
+    cluster.run(600)
+    assert cluster.reason(claim) == "SlotLocked"
+    assert cluster.phase(ready) == "ready"
+    cluster.run(1)
+    assert cluster.refetch(ready).condition("NoDeadline").reason == "BootFinished"
+
+
+@pytest.mark.exhaustive
+def test_spec_change_updates_observed_generation(cluster):
+    cluster.add_machine(boot_seconds=10)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.run(60)
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"ttlSecondsAfterFinished": 600}}))
+    cluster.run(1)
+    current = cluster.refetch(claim)
+    assert current.status.observed_generation == current.metadata.generation == 3
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"paused": True}}))
+    cluster.run(1)
+    assert cluster.slot().status.observed_generation == cluster.slot().metadata.generation == 2
 
 
 @pytest.mark.exhaustive

@@ -176,6 +176,24 @@ def is_locked(body):
 
 
 @pytest.mark.exhaustive
+def test_changing_provision_time_does_not_affect_existing_claims(cluster):
+    cluster.apply_group(maxNodeProvisionTime="20m")
+    cluster.add_machine(join_refused=True)
+    assert cluster.increase_size()
+    (claim,) = cluster.claims()
+    assert claim.spec.max_node_provision_time == timedelta(minutes=20)
+    assert claim.spec.deadline_at - claim.spec.requested_at == timedelta(minutes=20)
+    cluster.run(60)
+    cluster.apply_group(maxNodeProvisionTime="2h")
+    cluster.run(60)
+    assert cluster.refetch(claim).spec == claim.spec
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    ended = cluster.refetch(claim).status
+    assert ended.reason == "DeadlineExceeded"
+    assert claim.spec.deadline_at <= ended.finished_at <= claim.spec.deadline_at + timedelta(seconds=2)
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("phase", ["pending", "booting"])
 def test_overdue_claim_fails_and_late_machine_is_powered_off(cluster, phase):
     cluster.add_machine(boot_seconds=600 if phase == "booting" else 60)
@@ -220,6 +238,32 @@ def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
     cluster.run(900)
     assert cluster.phase(claim) == "ready"
     assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.exhaustive
+def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster):
+    """Two startups fail. The third succeeds and needs several shutdowns. The fourth is attempt 1."""
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    claims = []
+    for number in range(4):
+        if number == 2:
+            cluster.scripts.scripts.clear()
+        claim = cluster.create_claim()
+        claims.append(claim)
+        cluster.until("ready or failed", lambda claim=claim: cluster.phase(claim) in {"failed", "ready"})
+        if number == 2:
+            cluster.set_behaviour("m", power_off="lie")
+            cluster.delete_claim(claim)
+            cluster.run(300)
+            assert cluster.refetch(claim).status.shutdown_attempts == 3
+            cluster.set_behaviour("m", power_off="obey")
+            cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+        if number < 3:
+            cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False))
+        if number == 2:
+            assert not cluster.condition(cluster.slot(), "Exhausted"), "becoming ready resets the failure streak"
+    assert [field_history(cluster, NodeClaim, claim.name, "status.attempt") for claim in claims] == [[1], [2], [3], [1]]
 
 
 @pytest.mark.exhaustive

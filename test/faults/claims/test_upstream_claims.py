@@ -57,3 +57,17 @@ def test_claim_that_does_not_request_this_machine_fails_without_powering_on(clus
     assert cluster.phase(claim) == "failed"
     assert cluster.refetch(claim).status.message.startswith(message)
     assert cluster.commands() == []
+
+
+@pytest.mark.exhaustive
+def test_scale_down_claim_keeps_running_machine_on_until_it_is_deleted(cluster):
+    cluster.add_machine(on=True, boot_seconds=5)
+    cluster.until("the node is ready", lambda: cluster.slot().status.power_state == "on")
+    claim = create(cluster, request={"call": "DeleteNodes", "group": "pool"})
+    cluster.until("ready", lambda: cluster.phase(claim) != "pending", step=10)
+    cluster.run(60)
+    assert (cluster.phase(claim), cluster.commands()) == ("ready", [])
+
+    cluster.client.delete(NodeClaim, claim.name, "lab")
+    cluster.until("the claim is gone", lambda: not cluster.claims(), step=5)
+    assert (cluster.slot().status.last_claim.reason, cluster.commands()) == ("NodeDeleted", ["off"])

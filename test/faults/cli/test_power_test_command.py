@@ -6,6 +6,7 @@ import pytest
 from virtual.cluster import VirtualClock
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -362,3 +363,12 @@ def test_new_machine_ignores_a_closed_window_but_can_be_powered_off(new_cluster,
         cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"spec": {"killSwitch": True}}))
     cluster.run(900)
     assert job_commands(cluster) == ["off"]
+
+
+@pytest.mark.exhaustive
+def test_new_machine_is_shed_and_waits_again_after_the_power_cut(new_cluster):
+    new_cluster.apply_group(ups=UPS_SPEC)
+    new_cluster.ups.report(LOW_BATTERY)
+    new_cluster.until("off", lambda: is_off_and_idle(new_cluster), step=10)
+    new_cluster.ups.report(MAINS)
+    new_cluster.until("claimed again", lambda: is_waiting_for_test(new_cluster), step=10)

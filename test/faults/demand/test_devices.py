@@ -129,6 +129,20 @@ def test_slow_device_plugin_wakes_no_second_machine(cluster, source):
 
 
 @pytest.mark.exhaustive
+def test_settle_time_starts_when_the_device_arrives(cluster):
+    add_pool(cluster, "ab")
+    learn_gpus(cluster, "ab")
+    add_rejected_pod(cluster, containers=GPU_CONTAINERS)
+    wait_until_ready(cluster)
+    cluster.run(100)
+    report_gpus(cluster, "a", 1)
+    cluster.run(50)
+    assert requested(cluster) == ["a"]
+    cluster.run(20)
+    assert "b" in requested(cluster)
+
+
+@pytest.mark.exhaustive
 def test_device_that_never_comes_is_reported_and_the_next_machine_boots_after_ten_minutes(cluster):
     add_pool(cluster, "ab")
     learn_gpus(cluster, "ab")
@@ -183,6 +197,14 @@ def test_return_from_a_reclaim_does_not_count_as_another_boot_without_the_gpu(cl
     cluster.run(650)
     assert (cluster.commands(), cluster.node().spec.unschedulable) == (["on"], False)
     assert RememberedNode.read(cluster.slot()).missing == {f"resource {GPU}": 1}
+
+
+@pytest.mark.exhaustive
+def test_one_of_two_gpus_is_not_forgotten_in_one_boot(cluster):
+    add_pool(cluster)
+    learn_gpus(cluster, count=2)
+    learn_gpus(cluster, count=1)
+    assert RememberedNode.read(cluster.slot()).allocatable[GPU] == "2"
 
 
 @pytest.mark.parametrize(

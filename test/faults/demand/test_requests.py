@@ -170,6 +170,21 @@ def test_pod_wakes_another_machine_if_the_shutdown_fails(cluster):
     assert pod_events(cluster)[0] == DEFERRED
 
 
+@pytest.mark.exhaustive
+def test_pod_waits_five_minutes_for_a_drain_that_cannot_be_aborted(cluster):
+    add_pool(cluster)
+    claim = cluster.claim_and_wait_until_ready("a")
+    cluster.create_pod("blocker", "node-a")
+    cluster.create_pdb("budget", {"app": "blocker"})
+    cluster.delete_claim(claim, Reason.DELETED_BY_HAND)
+    cluster.run(1)
+    create_pending_pod(cluster.client, "p")
+    cluster.run(290)
+    assert (pod_events(cluster), cluster.commands("b")) == ([DEFERRED], [])
+    cluster.run(20)
+    assert cluster.commands("b") == ["on"]
+
+
 def give_up_during_the_boot(cluster):
     create_pending_pod(cluster.client, "p", nodeSelector={names.LABEL_HOSTNAME: "node-a"})
     cluster.until("the boot", lambda: any(claim.phase == "booting" for claim in cluster.claims()), within=90, step=2)

@@ -6,14 +6,19 @@ from datetime import timedelta
 import pytest
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.daemon_sets import DaemonSet
+from virtual.dry_run import restart_and_read_dry_run
 from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
-from homelab_api.core import Job
-from homelab_api.v2alpha1 import Call, NodeReclaim
+from homelab_api.core import CoreNode, Job
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
-from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.rollout_record import RolloutRecord
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import REPLICA_SETS
 from kube_sandbox.kubelet.runtime import READY_SECONDS, RUN_SECONDS
@@ -101,6 +106,19 @@ def test_machines_are_released_together_although_one_becomes_ready_later(cluster
 
 
 @pytest.mark.exhaustive
+def test_first_install_and_rollback_each_wake_the_machine_once(cluster):
+    agent = sleeping_pool(cluster, pool={"maintenance": {}})
+    second = DaemonSet(cluster, "second")
+    for number, (daemon_set, image) in enumerate([(second, None), (agent, "v2"), (agent, "v1")], 1):
+        if image:
+            daemon_set.set_image(image)
+        cluster.run(2)
+        cluster.until("rolled out", daemon_set.is_rolled_out, within=60)
+        wait_until_off(cluster)
+        assert boots(cluster) == number
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("graceful", [False, True])
 def test_no_machine_boots_without_a_rollout(cluster, graceful):
     agent = sleeping_pool(cluster, graceful=graceful)
@@ -166,9 +184,35 @@ def test_wake_that_ends_early_is_not_repeated(cluster, ending):
     assert (boots(cluster), cluster.power()) == (1, "off")
 
 
+@pytest.mark.exhaustive
+def test_machine_stays_on_after_the_rollout_for_a_pod_or_a_cordon(cluster):
+    agent = sleeping_pool(cluster, "ab")
+    agent.set_image("v2")
+    cluster.run(40)
+    create_pending_pod(cluster.client, "p", nodeSelector={"kubernetes.io/hostname": "node-a"})
+    cluster.client.patch(CoreNode, "node-b", None, MergePatch({"spec": {"unschedulable": True}}))
+    cluster.run(1200)
+    assert sorted(sources(cluster)) == [Call.ROLLOUT, Call.WAKE_ON_DEMAND]
+    cluster.client.patch(CoreNode, "node-b", None, MergePatch({"spec": {"unschedulable": False}}))
+    cluster.run(120)
+    assert [cluster.commands(name) for name in "ab"] == [[*CYCLE, "on"], CYCLE * 2]
+
+
 def reclaim(cluster):
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
     return lambda: cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+
+
+def freeze(cluster):
+    until = format_time(cluster.time.now() + timedelta(minutes=3))
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: f'{{"until":"{until}","reason":"private"}}'})
+    return lambda: cluster.run(60)
+
+
+def cut_power(cluster):
+    cluster.apply_group(ups=UPS_SPEC | {"resumeAfter": "0s"})
+    cluster.ups.report(BATTERY)
+    return lambda: cluster.ups.report(MAINS)
 
 
 def keep_off(cluster):
@@ -186,6 +230,8 @@ def turn_field_off(cluster):
     ("block", "text"),
     [
         (reclaim, "reclaimed"),
+        (freeze, "frozen"),
+        (cut_power, "power cut"),
         (keep_off, "kept off"),
         (turn_field_off, "wakeForRollouts"),
     ],
@@ -243,6 +289,23 @@ def test_handover_during_the_boot_is_not_reported_as_a_failure(cluster):
 
 
 @pytest.mark.exhaustive
+def test_pool_without_the_feature_reports_the_wait_and_a_lost_record_is_rebuilt(cluster):
+    agent = sleeping_pool(cluster, pool={})
+    DaemonSet(cluster, "second")
+    agent.set_image("v2")
+    cluster.run(60)
+    assert (boots(cluster), len(warnings(cluster))) == (0, 2)
+    cluster.annotate(cluster.slot(), {RolloutRecord.annotation: "invalid"})
+    cluster.apply_group(**ON_DEMAND)
+    cluster.run(5)
+    assert len(RolloutRecord.read(cluster.slot()).active) == 2
+    cluster.apply_group(nodeObjects="Delete", wakeOnDemand=None)
+    cluster.run(300)
+    assert (RolloutRecord.read(cluster.slot()), cluster.power()) == (None, "off")
+    assert all(watch.stopped for watch in cluster.operator.cache.watches)
+
+
+@pytest.mark.exhaustive
 def test_only_allowed_namespaces_wake_machines_and_only_six_times_a_day(cluster):
     cluster.assembly = replace(cluster.assembly, wake_trigger=Trigger((NAMESPACE,)))
     cluster.restart()
@@ -261,6 +324,15 @@ def test_only_allowed_namespaces_wake_machines_and_only_six_times_a_day(cluster)
     DaemonSet(cluster, namespace="kube-system")
     cluster.run(300)
     assert (boots(cluster, "a"), cluster.power("a")) == (7, "off")
+
+
+@pytest.mark.exhaustive
+def test_series_of_unfinished_rollouts_does_not_keep_the_machine_on(cluster):
+    agent = sleeping_pool(cluster)
+    for version in range(2, 14):
+        agent.set_image(f"v{version}", NEVER_READY)
+        cluster.run(600)
+    assert cluster.power() == "off"
 
 
 @pytest.mark.slow
@@ -330,3 +402,14 @@ def test_malformed_daemon_set_does_not_delay_another_rollout(cluster):
     cluster.until("rolled out", agent.is_rolled_out, within=60)
     wait_until_off(cluster)
     assert cluster.commands() == CYCLE * 2
+
+
+@pytest.mark.exhaustive
+def test_dry_run_reports_the_wake(cluster):
+    agent = sleeping_pool(cluster)
+    cluster.kill_operator()
+    agent.set_image("v2")
+    cluster.run(2)
+    assert "would claim machine m for a rollout" in restart_and_read_dry_run(cluster)
+    cluster.run(30)
+    assert (boots(cluster), "DryRun" in cluster.reasons("agent")) == (0, True)

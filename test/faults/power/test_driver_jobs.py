@@ -15,7 +15,7 @@ from virtual.request_hooks import RequestHook
 from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim, SlotCondition
+from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
@@ -122,6 +122,30 @@ def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(re
 
 
 @pytest.mark.exhaustive
+def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
+    claim = redfish_cluster.claim_and_wait_until_ready()
+    script_driver_result(redfish_cluster, "off", REJECTED_CODE, "the BMC does not support GracefulShutdown")
+    redfish_cluster.delete_claim(claim)
+    redfish_cluster.until(
+        "attempt limit reached",
+        lambda: redfish_cluster.condition(redfish_cluster.refetch(claim), ClaimCondition.NEEDS_HUMAN),
+        within=1800,
+    )
+    assert (
+        "does not support GracefulShutdown"
+        in redfish_cluster.condition(redfish_cluster.refetch(claim), ClaimCondition.NEEDS_HUMAN).message
+    )
+    assert any(
+        "does not support GracefulShutdown" in event.message
+        for event in redfish_cluster.reported
+        if "Shutdown" in event.reason
+    )
+    redfish_cluster.call_in_loop(redfish_cluster.simulated_machine("m").cut_power)
+    redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=2400)
+    assert len(shutdown_jobs(redfish_cluster)) == 3
+
+
+@pytest.mark.exhaustive
 def test_slow_boot_gets_full_job_timeout_even_if_job_finishes_early(redfish_cluster):
     redfish_cluster.set_behaviour("m", boot_seconds=380)
     claim = redfish_cluster.create_claim()
@@ -168,6 +192,21 @@ def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, configured_with, act
     cluster.until("command sent", lambda: action in cluster.commands("other"), within=120)
     assert cluster.commands("m") == ([] if action == "on" else ["on"])
     assert cluster.commands("other") == [action]
+
+
+@pytest.mark.exhaustive
+def test_jobs_for_same_device_are_five_seconds_apart(redfish_cluster):
+    redfish_cluster.add_machine("n", slot=redfish_slot_spec("n"))
+    redfish_cluster.create_claim("m")
+    redfish_cluster.until("ended", lambda: any(job.finished for job in redfish_cluster.jobs()), within=60, step=0.5)
+    redfish_cluster.create_claim("n")
+    redfish_cluster.until(
+        "both",
+        lambda: len(redfish_cluster.jobs()) == 2 and all(job.finished for job in redfish_cluster.jobs()),
+        within=60,
+    )
+    first, second = sorted(redfish_cluster.jobs(), key=lambda job: job.name)
+    assert 5 <= (second.status.start_time - first.status.completion_time).total_seconds() <= 7
 
 
 def power_condition(cluster):

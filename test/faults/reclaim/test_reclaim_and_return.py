@@ -239,6 +239,26 @@ def has_reclaim_request(cluster):
     return names.ANNOTATION_RECLAIM_REQUESTED in cluster.node().metadata.annotations
 
 
+@pytest.mark.exhaustive
+def test_repeated_requests_reuse_same_reclaim(workstation):
+    cluster = workstation
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("work")
+    request_reclaim(cluster)
+    cluster.until("ejecting", lambda: get_reclaim(cluster) is not None, step=0.1)
+    request_reclaim_again(cluster, 1)
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not has_reclaim_request(cluster), within=60)
+    first = get_reclaim(cluster).uid
+    request_reclaim_again(cluster, 2)
+    cluster.until("request processed", lambda: not has_reclaim_request(cluster), within=60)
+    assert get_reclaim(cluster).uid == first
+    request_reclaim_again(cluster, 2)  # Repeat the identical request.
+    cluster.until("request removed", lambda: not has_reclaim_request(cluster), within=5)
+    assert is_reclaimed(cluster)
+    cluster.run(900)
+    assert cluster.commands() == ["on"]
+
+
 @pytest.mark.slow
 def test_request_during_return_reclaims_machine_again(workstation):
     cluster = workstation

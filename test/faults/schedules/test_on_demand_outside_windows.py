@@ -73,6 +73,25 @@ def test_machine_that_no_pod_needs_powers_off_when_the_window_closes(cluster):
     assert (cluster.commands(), requested(cluster)) == (["on", "off"], [])
 
 
+@pytest.mark.exhaustive
+def test_drain_that_longhorn_blocks_after_the_window_is_given_up(cluster):
+    cluster.apply_group(wakeOnDemand=WAKE, drain={"onTimeout": "Force"})
+    define(cluster, "09:00", "09:01")
+    owner = {
+        "apiVersion": "longhorn.io/v1beta2",
+        "kind": "InstanceManager",
+        "name": "m",
+        "uid": "1",
+        "controller": True,
+    }
+    metadata = {"ownerReferences": [owner], "labels": {"app": "longhorn"}}
+    create_pending_pod(cluster.client, "longhorn", NAMESPACE, metadata=metadata, nodeName="node-m")
+    cluster.run(3)
+    cluster.create_pdb("longhorn", {"app": "longhorn"})
+    cluster.advance_to("09:08")
+    assert (requested(cluster), cluster.commands()) == ([Call.WAKE_ON_DEMAND], ["on"])
+
+
 def test_pod_wakes_a_machine_that_a_user_released_during_the_window(cluster):
     cluster.apply_group(wakeOnDemand=WAKE)
     define(cluster, "09:00", "10:00")

@@ -68,6 +68,25 @@ def running(cluster, provider):
     return provider
 
 
+@pytest.mark.exhaustive
+def test_answer_is_stored_before_the_claim_is_created_and_inactive_starts_the_grace_period(cluster, running):
+    writes = cluster.writes()
+    first_claim = next(index for index, write in enumerate(writes) if write.resource == "nodeclaims")
+    *_, stored = (write.after for write in writes[:first_claim] if write.resource == "scheduledmachines")
+    assert stored["status"]["spotSchedule"]["active"]
+    assert condition(cluster, "Scheduled").message == 'closes when TideSchedule "harbor" is inactive'
+    cluster.create_pod("work")
+
+    running.report(active=False, observedGeneration=7)
+    cluster.run(240)
+
+    status = cluster.scheduled_machine().status
+    assert (status.phase, status.spot_schedule.provider_generation, cluster.power()) == ("ShuttingDown", 7, "up")
+    assert cluster.node().spec.unschedulable
+    wait_until_off(cluster)
+    assert cluster.commands() == ["on", "off"]
+
+
 def test_last_answer_holds_through_every_unresolved_case_and_a_restart(cluster, running):
     def fail_watch():
         cluster.operator.cache.watches[0].fail(ForbiddenError("tideschedules is forbidden", status=403))
@@ -180,6 +199,21 @@ def test_mistyped_reference_keeps_a_machine_off(cluster, schedule):
     change(cluster, schedule={**TYPO, "enabled": True})
     cluster.run(60)
     assert (reason(cluster), cluster.claims()) == ("ProviderNotFound", [])
+
+
+@pytest.mark.exhaustive
+def test_deleted_claim_skips_the_machine_until_the_provider_is_active_again(cluster, running):
+    (claim,) = cluster.claims()
+    cluster.client.delete(type(claim), claim.name, NAMESPACE)
+    wait_until_off(cluster)
+    cluster.run(60)
+    assert condition(cluster, "Scheduled").reason == "ClaimReleased"
+
+    running.report(active=False)
+    cluster.run(1)
+    running.report(active=True)
+
+    cluster.until("claimed again", lambda: any(claim.wants_machine for claim in cluster.claims()), within=300)
 
 
 def test_restart_acts_on_the_current_answer_and_not_on_the_stored_one(cluster, provider):

@@ -228,6 +228,19 @@ def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(activ
     assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.exhaustive
+def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
+    cluster = active_workstation
+    cluster.create_pod("work")
+    cluster.apply_schedule(gracefulShutdownTimeout="90 minutes", nodeDrainTimeout="soon")
+    cluster.advance_to("09:20")
+    cluster.run(295)
+    assert active_claims(cluster)
+    cluster.run(10)
+    assert not active_claims(cluster)
+    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
+
+
 def test_concurrently_added_finalizer_is_kept(cluster):
     cluster.add_machine()
     foreign_finalizer = "example.com/backup"
@@ -404,6 +417,21 @@ def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
     hook.cancel()
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("in service", lambda: is_ready(cluster))
+
+
+@pytest.mark.exhaustive
+def test_window_closes_event_is_emitted_once(active_workstation):
+    cluster = active_workstation
+    cluster.advance_to("09:09")
+    assert "WindowClosing" not in cluster.reasons("hours")
+    cluster.advance_to("09:11")
+    cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"metadata": {"labels": {"a": "b"}}}))
+    cluster.advance_to("09:20")
+    cluster.run(5)
+    reported = [entry for entry in cluster.reported if entry.reason == "WindowClosing"]
+    assert [(entry.name, f"{entry.at:%H:%M}", entry.message) for entry in reported] == [
+        ("hours", "09:10", "the window closes 2026-03-04T09:20:00Z")
+    ]
 
 
 @pytest.mark.exhaustive
@@ -650,6 +678,21 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
     cluster.apply_schedule(killSwitch=True)
     cluster.run(1)
     assert not active_claims(cluster)
+
+
+@pytest.mark.exhaustive
+def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
+    open_short_window(cluster, mode="OnDemand")
+    claim = cluster.claim_and_wait_until_ready()
+    for mode, protected in (("OnDemand", False), ("Always", True), ("OnDemand", False), ("Always", True)):
+        cluster.apply_schedule(mode=mode)
+        cluster.run(1)
+        assert (ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations) is protected
+    cluster.client.delete(ScheduledMachine, "hours", "lab")
+    cluster.run(1)
+    assert ANNOTATION_SCALE_DOWN_DISABLED not in cluster.node().metadata.annotations
+    assert cluster.scheduled_machine() is None
+    assert cluster.refetch(claim).wants_machine
 
 
 @pytest.mark.exhaustive

@@ -134,6 +134,20 @@ class TestDrain:
         assert events(cluster, "DrainForced") == [(20, f"the drain of node node-m timed out: {named} and 1 more")]
         assert event_times(cluster, "ShutdownStarted") == [20]
 
+    @pytest.mark.exhaustive
+    def test_forbidden_eviction_is_retried_after_15_seconds(self, cluster):
+        claim = start_machine(cluster)
+        cluster.create_pod("app")
+        rules = fail_requests(cluster, "POST", f"{PODS}/app/eviction", RBAC_DENIAL)
+        trigger_shutdown(cluster, claim)
+        run_to(cluster, 3.5)
+        assert RBAC_DENIAL.message in condition_details(cluster, "DrainBlocked")[1]
+        rules.clear()
+        run_to(cluster, 14.8)
+        assert not cluster.get(Pod, "app").deleting
+        run_to(cluster, 18)
+        assert cluster.get(Pod, "app") is None
+
     @pytest.mark.slow
     def test_pods_stay_on_a_node_that_cannot_be_cordoned_until_the_timeout(self, cluster):
         cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
@@ -169,6 +183,26 @@ class TestDrain:
         trigger_shutdown(cluster, claim)
         run_to(cluster, 21)
         assert event_times(cluster, "DrainForced") == event_times(cluster, "ShutdownStarted") == [20]
+
+    @pytest.mark.exhaustive
+    def test_pod_is_reported_ten_seconds_after_its_grace_period(self, cluster):
+        cluster.apply_group(drain={"timeout": "45s", "onTimeout": "Force"})
+        claim = start_machine(cluster)
+        cluster.create_pod("app")
+        cluster.client.patch(Pod, "app", "lab", MergePatch({"metadata": {"finalizers": ["example.org/backup"]}}))
+        cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))
+        trigger_shutdown(cluster, claim)
+        run_to(cluster, 39.5)
+        assert condition_details(cluster, "DrainBlocked") is None
+        run_to(cluster, 40.5)
+        explanation = (
+            "still terminating after its grace period ended at 2026-03-04T09:01:30Z (finalizers: example.org/backup)"
+        )
+        assert condition_details(cluster, "DrainBlocked")[1].startswith(f"lab/app: {explanation}. The drain")
+        run_to(cluster, 46)
+        assert events(cluster, "DrainForced") == [
+            (45, f"the drain of node node-m timed out: lab/app: not evicted in time, {explanation}")
+        ]
 
     @pytest.mark.exhaustive
     def test_deleted_or_replaced_pod_is_not_reported_as_denied(self, cluster):

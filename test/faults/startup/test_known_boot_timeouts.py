@@ -44,6 +44,21 @@ def test_custom_startup_job_timeout_extends_registration_timeout(cluster):
 
 
 @pytest.mark.exhaustive
+def test_registration_timeout_is_not_reset_by_operator_restarts(cluster):
+    cluster.add_machine(never_boots=True)
+    claim = cluster.create_claim()
+    cluster.until("the Job runs", lambda: any(job.status.start_time for job in cluster.jobs()))
+    began = cluster.seconds
+    for _ in range(7):
+        cluster.run(50)
+        assert cluster.phase(claim) == "booting"
+        cluster.restart()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=60)
+    assert 388 <= cluster.seconds - began <= 395
+    assert cluster.refetch(claim).status.message.startswith("node node-m did not register within 6m30s. ")
+
+
+@pytest.mark.exhaustive
 def test_slow_machine_boots_within_max_node_provision_time(cluster):
     cluster.apply_group(maxNodeProvisionTime="25m")
     cluster.add_machine(boot_seconds=1200)

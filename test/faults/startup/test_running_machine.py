@@ -187,6 +187,15 @@ def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_de
 
 
 @pytest.mark.exhaustive
+def test_deleting_waiting_claim_drains_node_and_powers_machine_off(cluster):
+    claim = waiting_claim(cluster, Call.ADOPT)
+    cluster.delete_claim(claim, "DeletedByHand")
+    cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=900)
+    assert (cluster.commands(), cluster.claims()) == (["off"], [])
+    assert "work" not in [pod.name for pod in cluster.pods()]
+
+
+@pytest.mark.exhaustive
 def test_claim_times_out_when_machine_has_pending_shutdown_of_earlier_claim(cluster):
     cluster.apply_group(nodeReadinessTaints=[STARTUP_TAINT])
     cluster.add_machine()

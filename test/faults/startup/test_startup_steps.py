@@ -84,17 +84,15 @@ def deny_requests(cluster, method, path, response=RBAC_DENIAL):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("script", "timeout", "reason", "seconds", "detail", "commands"),
+    ("script", "reason", "seconds", "detail"),
     [
-        ({"code": 1, "seconds": 2}, 300, "StartupJobFailed", 3, "backoff limit", ["on", "off"]),
-        ({"seconds": 100}, 300, "StartupJobTimeout", 27, "timed out after 20s", ["on", "off"]),
+        ({"code": 1, "seconds": 2}, "StartupJobFailed", 3, "backoff limit"),
+        ({"seconds": 100}, "StartupJobTimeout", 27, "timed out after 20s"),
     ],
     ids=["script fails", "Job controller does not end the Job"],
 )
-def test_failed_startup_job_fails_claim_and_powers_off_only_if_it_ran(
-    cluster, script, timeout, reason, seconds, detail, commands
-):
-    cluster.add_machine(slot=startup_spec(timeoutSeconds=timeout), never_boots=True)
+def test_failed_startup_job_fails_claim_and_powers_off(cluster, script, reason, seconds, detail):
+    cluster.add_machine(slot=startup_spec(timeoutSeconds=300), never_boots=True)
     cluster.set_power_script("on", "m", **script)
     claim = cluster.create_claim()
     status, elapsed = wait_for_phase(cluster, claim, "failed")
@@ -102,7 +100,7 @@ def test_failed_startup_job_fails_claim_and_powers_off_only_if_it_ran(
     assert elapsed == pytest.approx(seconds, abs=1)
     assert detail in status.message
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
-    assert cluster.commands() == commands
+    assert cluster.commands() == ["on", "off"]
 
 
 def test_timed_out_job_with_stuck_pod_fails_claim_after_grace_period(cluster):

@@ -165,6 +165,16 @@ def test_evaluating_the_guards_does_not_queue_a_startup(cluster):
 
 
 @pytest.mark.exhaustive
+def test_deleting_queued_claim_lets_next_claim_start(cluster):
+    add_machines(cluster, names=("a", "b", "c"))
+    first, second, third = claim_each(cluster, ("a", "b", "c"))
+    cluster.delete_claim(second)
+    cluster.until("ready", lambda: cluster.phase(third) == "ready", within=200)
+    assert cluster.phase(first) == "ready"
+    assert cluster.commands("b") == []
+
+
+@pytest.mark.exhaustive
 def test_smallest_circuit_limit_applies_and_mismatch_is_reported(cluster):
     add_machines(cluster, limit=3, names=("a", "b"))
     add_machines(cluster, limit=1, names=("c",))
