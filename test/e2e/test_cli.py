@@ -34,7 +34,7 @@ def statuses(lab, *arguments):
 
 
 def test_status_selects_names_and_prints_each_format(lab):
-    assert statuses(lab, "rack-3", "rack-2") == {"rack-2": "Off", "rack-3": "Off"}
+    assert statuses(lab, "rack-3", "rack-1") == {"rack-1": "Off", "rack-3": "Off"}
     assert list(statuses(lab, "rack")) == ["rack-1", "rack-2", "rack-3"]
     as_json, as_yaml = (lab.cli("status", "-o", output).stdout for output in ("json", "yaml"))
     assert yaml.safe_load(as_yaml) == json.loads(as_json)
@@ -57,6 +57,19 @@ def test_misspelled_name_gets_a_suggestion_and_no_machine_is_claimed(lab):
     assert claim_uids() <= earlier_claims
 
 
+def test_claim_and_unclaim_wait_for_all_machines(lab):
+    claimed = lab.cli("claim", "rack-1", "rack-2", "--wait")
+    assert "rack-1  Booting: " in claimed.stdout
+    assert statuses(lab) == {"rack-1": "Ready", "rack-2": "Ready", "rack-3": "Off"}
+
+    released = lab.cli("unclaim", "rack-3", "rack-1", "rack-2", "--wait", check=False)
+    assert released.returncode == 1
+    assert "rack-3 has no active claim" in released.stderr
+    assert set(statuses(lab).values()) == {"Off"}
+    assert lab.commands("rack-1")[-1] == lab.commands("rack-2")[-1] == "off"
+    lab.assert_healthy()
+
+
 def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     lab.cli("freeze", "--for", "1h", "--reason", "new breaker", "--wait")
     result = lab.cli("claim", "rack-3", "--timeout", "3s", check=False)
@@ -68,7 +81,7 @@ def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     lab.cli("unfreeze", "rack", "--wait")
     lab.cli("claim", "rack-3", "--wait")
     lab.cli("unclaim", "rack-3", "--wait")
-    assert lab.commands("rack-3") == ["on", "off"]
+    lab.assert_healthy()
 
 
 def answer_reclaim(lab, answer):
@@ -104,6 +117,8 @@ def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
 
     lab.cli("return", "rack-1", "--wait")
     assert not lab.get("nodereclaims")
+    lab.until_phase("rack-1", "off", within=120)
+    lab.assert_healthy()
 
 
 @pytest.mark.usefixtures("installed_scripts")

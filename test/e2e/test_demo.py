@@ -202,6 +202,25 @@ def test_ten_operator_crashes_do_not_change_power_commands(tmp_path):
     assert power_commands(done.stdout) == [("gpu", "on"), ("gpu", "off")]
 
 
+def test_interrupted_demo_leaves_no_process(tmp_path):
+    directory = tmp_path / "demo"
+    demo = subprocess.Popen(
+        [sys.executable, "-m", "homelab_autoscaler.cli", "demo", "--data-dir", str(directory)],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    )
+    for line in demo.stdout:
+        if "Creating a pool" in line:
+            break
+    demo.send_signal(signal.SIGINT)
+    demo.communicate(timeout=60)
+
+    assert demo.returncode == 128 + signal.SIGINT
+    leftover_processes = subprocess.run(["pgrep", "-f", str(directory)], capture_output=True, text=True, check=False)
+    assert leftover_processes.stdout == ""
+
+
 def test_non_empty_data_directory_is_rejected_and_unchanged(tmp_path):
     (tmp_path / "mine").write_text("precious")
 

@@ -15,6 +15,21 @@ from homelab_simulation.demo import pool
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
+def test_doctor_reports_missing_webhook_and_exits_1(lab):
+    output = lab.cli("doctor", "-o", "json", check=False)
+    assert output.returncode == 1
+    findings = json.loads(output.stdout)
+    assert [entry["check"] for entry in findings if entry["status"] in {"WARN", "FAIL"}] == [
+        "Webhook",
+        "AdmissionPolicy",
+    ]
+    assert {entry["status"] for entry in findings if entry["check"] == "PowerControl"} == {"PASS"}
+    text = lab.cli("doctor", "--no-probe", check=False).stdout
+    assert re.search(r"^FAIL +Webhook +The validating webhook is not active.*\n +Fix: ", text, re.MULTILINE)
+    assert re.search(r"^SKIP +PowerControl", text, re.MULTILINE)
+    assert re.search(r"\nSummary: \d+ PASS, 1 WARN, 1 FAIL, \d+ SKIP\n$", text)
+
+
 def test_doctor_passes_no_machine_check_in_a_namespace_without_machines(lab):
     findings = json.loads(lab.cli("doctor", "-n", "kube-system", "-o", "json", check=False).stdout)
     passed = {entry["check"] for entry in findings if entry["status"] == "PASS"}

@@ -1,5 +1,6 @@
 """The `power status` command, which checks power control through a Job, and an interrupted `power test`."""
 
+import json
 import signal
 import subprocess
 import sys
@@ -9,11 +10,40 @@ from devices.hostile import EchoingTasmota, leaked
 from http_helpers import fetch_response, notification_receiver
 
 from homelab_api import names
+from homelab_autoscaler import package_version
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_simulation.demo import pool
 from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
+
+
+def test_power_status_queries_device_without_changing_power(bare_sandbox, wait_until):
+    lab = bare_sandbox
+    lab.declare_pool(machines=1)
+    lab.start_manager()
+    lab.until_phase("rack-1", "off")
+    assert lab.cli("power", "status", "--no-probe").stdout.splitlines()[1].split()[:3] == ["rack-1", "unknown", "SKIP"]
+    assert lab.cli("power", "status", "rack-1").stdout.splitlines() == [
+        "NAME    POWER  CHECK  MESSAGE",
+        "rack-1  off    PASS   redfish: the machine is off",
+    ]
+    output = lab.cli("power", "status", "rack-1", "--debug").stdout
+    for expected in (f"homelab-autoscaler {package_version()}", "> GET /redfish/v1/Systems", 'PowerState: "Off"'):
+        assert expected in output
+    assert "GET /redfish" not in lab.kubectl("get", "slots,events,jobs,pods", "-o", "json").stdout
+    assert lab.commands("rack-1") == []
+
+    lab.cli("claim", "rack-1")
+    lab.until_phase("rack-1", "ready")
+    assert [row["power"] for row in json.loads(lab.cli("power", "status", "-o", "json").stdout)] == ["on"]
+    wait_until(lambda: "power: 'on'" in lab.cli("power", "status", "--no-probe", "-o", "yaml").stdout)
+    assert lab.commands("rack-1") == ["on"]
+
+    unknown = lab.cli("power", "status", "rack-9", check=False)
+    assert unknown.returncode == 1
+    assert "rack-9" in unknown.stderr
+    lab.assert_healthy()
 
 
 def test_concurrent_commands_share_one_probe(bare_sandbox, wait_until):

@@ -8,6 +8,8 @@ from datetime import UTC, datetime, time, timedelta
 import pytest
 from harness.schedule_provider import REFERENCE
 
+from homelab_autoscaler.cli.yaml_files import as_yaml
+
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 OVERRIDE = "5spot.finos.org/override"
@@ -80,6 +82,24 @@ def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
     assert "Set spec.schedule.enabled to true" in rejected.stderr
     unknown = lab.cli("schedule", "rack-2", check=False)
     assert 'schedule "rack-2" not found. Available: idle, office.' in unknown.stderr
+
+
+def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
+    lab = bare_sandbox
+    lab.declare_pool(machines=1)
+    broken = scheduled_machine("office", "rack-1", daysOfWeek=["Monday"], hoursOfDay=["9-24"], timezone="Europe/Berln")
+    lab.kubectl("apply", "-f", "-", stdin=as_yaml([broken]))
+
+    result = lab.cli("schedule", "office", check=False)
+    assert result.returncode == 1
+    lines = result.stderr.splitlines()
+    assert lines[:3] == [
+        'Error: schedule "office" is invalid:',
+        '  spec.schedule.timezone: "Europe/Berln" is not a known time zone: use "Europe/Berlin"',
+        '  spec.schedule.daysOfWeek[0]: "Monday" is not a day or a range of days: use "mon"',
+    ]
+    assert lines[3].startswith('  spec.schedule.hoursOfDay[0]: "9-24" is not an hour or a range of hours')
+    assert len(lines) == 4
 
 
 def test_schedule_with_a_provider_shows_its_answer_and_extends_from_now(bare_sandbox):

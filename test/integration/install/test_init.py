@@ -14,7 +14,7 @@ from devices.openssh import OpenSshMachine
 from devices.sushy import SushyBmc
 from devices.talos import TalosMachine
 from driver_pages import yaml_documents
-from installed.cluster import OPERATOR_NAMESPACE
+from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 from terminal import run_in_terminal
 from web_site import WebClient, serve_with_sign_in
 
@@ -404,15 +404,16 @@ def plug_flags(address):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("flags", "pods", "message"),
+    ("replicas", "flags", "pods", "message"),
     [
-        ([], "Pinned", "Cluster Autoscaler is running. It powers off"),
-        (["--autoscaling=none"], None, "clusterAutoscaler.enabled=false"),
+        (1, [], "Pinned", "Cluster Autoscaler is running. It powers off"),
+        (1, ["--autoscaling=none"], None, "clusterAutoscaler.enabled=false"),
+        (0, ["--autoscaling=cluster-autoscaler"], None, "clusterAutoscaler.enabled=true"),
     ],
 )
-def test_autoscaling_follows_the_flag_or_else_the_installation(request, lab, flags, pods, message):
+def test_autoscaling_follows_the_flag_or_else_the_installation(request, lab, replicas, flags, pods, message):
     deployment = ("deployment", AUTOSCALER, f"--namespace={OPERATOR_NAMESPACE}")
-    lab.cluster.kubectl("create", *deployment, "--image=unused")
+    lab.cluster.kubectl("create", *deployment, "--image=unused", f"--replicas={replicas}")
     request.addfinalizer(lambda: lab.cluster.kubectl("delete", *deployment))
 
     assert message in lab.init(lab.machine("m"), *plug_flags(lab.pool), *flags).stdout
@@ -487,6 +488,7 @@ def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
+        ("--power=wakeOnLan", "cannot power a machine both on and off"),
         ("--power=ipmi --set=ipmi.address=a --set=ipmi.password=s3cret", "Use --secret-file ipmi.password=FILE"),
         ("--power=ipmi --secret-file=ipmi.password=s3cret", "cannot read the file"),
         ("--power=plug --set=plug.kind=shelly --set=plug.address=a", "--set plug.cutRunning=true"),
@@ -514,3 +516,15 @@ def test_pool_that_would_power_new_machines_off_is_rejected(lab):
 
     assert "adoptRunningMachines" in lab.init(lab.machine("m"), *plug_flags("a"), "--apply", code=2).stderr
     assert lab.names(Node) == set()
+
+
+@pytest.mark.exhaustive
+def test_incomplete_installation_is_reported_with_the_fix(tmp_path):
+    with InstalledCluster(tmp_path) as cluster:
+        lab = Lab(cluster, tmp_path)
+        flags = [lab.machine("m"), "--power=wakeOnLan+ssh"]
+        assert "the operator is not running" in lab.init(*flags, code=1).stderr
+        with cluster.manager():
+            assert "--set wakeOnLan.enabled=true" in lab.init(*flags, code=1).stderr
+        cluster.kubectl("delete", "crd", "nodes.infra.homecluster.dev")
+        assert "helm install" in lab.init(*flags, code=1).stderr

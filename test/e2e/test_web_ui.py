@@ -1,0 +1,41 @@
+import re
+
+import pytest
+from sample_homelab import open_url, read_url
+
+pytestmark = [pytest.mark.e2e, pytest.mark.exhaustive]
+
+
+@pytest.mark.timeout(300)
+def test_leader_and_standby_on_one_host_both_show_startup(lab, wait_until):
+    def origin(child):
+        """Wait until the process logs the address of its web UI. `check()` raises if a process has died."""
+        address = wait_until(lambda: lab.children.check() or re.search(r'(localhost:\d+)"', child.log.read_text()))
+        return f"http://{address[1]}"
+
+    leader = origin(lab.children.named("manager"))
+    # Give the standby a separate, held Lease so that it cannot replace a slow leader.
+    held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
+    lab.apply({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "held"}, "spec": held})
+    standby = origin(lab.children.start("standby", lab.manager_arguments("--lease-name=held", "--lease-duration=1h")))
+    with open_url(f"{standby}/dashboard/stream") as stream:
+        lab.cli("claim", "rack-1")
+        assert any(b"status Ready" in line for line in stream)
+    assert "not the leader" in read_url(standby)
+    counted = {"on": 1, "claimed": 1, "free": 2, "leading": False}
+    wait_until(lambda: read_url(f"{standby}/api/v1/summary").items() >= counted.items())
+
+    def leader_shows_finished_startup():
+        found = read_url(f"{leader}/api/v1/machines/default/rack-1")
+        return found if found["machine"]["status"] == "Ready" and found["jobs"][0]["message"] else None
+
+    machine = wait_until(leader_shows_finished_startup)
+    assert machine["machine"]["message"] == "requested by a user", "a manager watches no pods, and does not say 0"
+    assert machine["jobs"][0]["message"].startswith("on")
+    assert [boot["ready"] for boot in machine["boots"]] == [True]
+    assert "NodeClaim" in {event["kind"] for event in machine["events"]}
+    page = read_url(f"{leader}/dashboard/machines/default/rack-1")
+    assert "10m ago" in page
+    assert "recorded by this replica since" in page
+    assert "not the leader" not in page
+    lab.assert_healthy()
