@@ -131,6 +131,8 @@ class HttpServer:
         response = web.Response(status=api_response.status, body=api_response.body)
         response.headers["Content-Type"] = api_response.content_type
         response.headers["Date"] = format_datetime(self._now(), usegmt=True)
+        # kube-apiserver sends this too. Without it, kubectl reuses a response whose Date is ahead of its own clock.
+        response.headers["Cache-Control"] = "no-cache, private"
         for name, value in api_response.headers:
             response.headers.add(name, value)
         return response
