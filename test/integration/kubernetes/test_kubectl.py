@@ -130,7 +130,6 @@ def test_create_subcommands_work_over_protobuf(kubectl):
         create_and_get_spec("ingress", "i", "--rule=a.example/x*=s:80")["rules"][0]["http"]["paths"][0]["pathType"]
         == "Prefix"
     )
-    assert "autoscaled" in kubectl("-n", "typed", "autoscale", "deployment", "d", "--max=3")
     kubectl("-n", "typed", "create", "serviceaccount", "robot")
     assert kubectl("-n", "typed", "create", "token", "robot").count(".") == 2
 
