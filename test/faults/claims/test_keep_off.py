@@ -67,6 +67,7 @@ def request_for_schedule(cluster):
     cluster.apply_schedule(schedule=ALL_DAY)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("request_machine", [request_for_pod, request_for_min_size, request_for_schedule])
 def test_source_gets_machine_back_only_when_keep_off_expires(cluster, request_machine):
     request_machine(cluster)

@@ -240,6 +240,7 @@ def test_shed_wake_is_repeated_and_is_no_failure(cluster):
     assert (record(cluster).failures, record(cluster).off_since) == (0, START - timedelta(days=15))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reboot_seconds", [20, pytest.param(1000, marks=pytest.mark.exhaustive)])
 def test_cordon_extends_the_wake_across_a_reboot(cluster, reboot_seconds):
     claim = start_wake(cluster, duration="10s")

@@ -88,6 +88,7 @@ def test_machine_rejoins_after_a_network_partition_that_outlasts_its_claim(clust
     assert job_commands(cluster) == ["on", "on"]
 
 
+@pytest.mark.slow
 def test_renewals_back_off_keep_counting_and_are_reported(cluster, capsys):
     exhaust(cluster)
     claims = sorted(cluster.claims(), key=lambda claim: claim.spec.requested_at)

@@ -41,6 +41,7 @@ def requested(cluster):
     return {entry.slot_name: entry.spec.request.call for entry in cluster.claims() if entry.wants_machine}
 
 
+@pytest.mark.slow
 def test_pool_claim_reports_machines_that_it_cannot_claim_and_boots_the_others(cluster, capsys):
     cluster.apply_group("other")
     add_machines(cluster, "free", "kept", "reclaimed")
@@ -60,6 +61,7 @@ def test_pool_claim_reports_machines_that_it_cannot_claim_and_boots_the_others(c
     assert cluster.commands("free") == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_unclaim_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluster):
     cluster.apply_group(wakeOnDemand={})
     add_machines(cluster, "woken", "scheduled", "scaled")
@@ -98,6 +100,7 @@ def test_users_own_claims_are_never_shortened_and_get_their_expiry_back(cluster,
     assert expiries() == before | {"later": None}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("force", [False, True])
 def test_pool_claim_outlasts_a_window_only_with_force(cluster, capsys, force):
     add_machines(cluster, "m")
@@ -120,6 +123,7 @@ def test_renewed_pool_claim_is_released(cluster):
     assert (requested(cluster), cluster.power()) == ({}, "off")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_restored", [False, True])
 def test_pool_claim_is_released_during_or_after_a_power_cut(cluster, is_restored):
     cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "10s"})

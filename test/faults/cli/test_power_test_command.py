@@ -121,6 +121,7 @@ def test_adopted_machine_requires_yes_flag(adopted_cluster):
     assert not is_under_test(adopted_cluster)
 
 
+@pytest.mark.slow
 def test_interrupted_command_restores_machine_without_waiting_for_expiry(adopted_cluster):
     def interrupt():
         raise KeyboardInterrupt
@@ -293,6 +294,7 @@ def new_cluster(cluster):
     return cluster
 
 
+@pytest.mark.slow
 def test_new_machine_stays_on_until_its_test_passes(new_cluster):
     cluster = new_cluster
     cluster.restart()

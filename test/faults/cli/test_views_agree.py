@@ -55,6 +55,7 @@ def test_running_sensor_turns_on_and_off_once_when_a_pod_wakes_a_machine(cluster
     assert [running for running, _ in groupby(sensors["running"] for sensors in seen)] == [False, True, False]
 
 
+@pytest.mark.slow
 def test_reclaim_and_return_is_not_shown_as_a_failure(cluster, cli):
     cluster.add_machine(boot_seconds=5, stop_seconds=1, slot={"killIfCommands": ["steam"]})
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)

@@ -101,6 +101,7 @@ def learn_gpus(cluster, machines="m", count=1):
     power_off(cluster)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source",
     ["Delete", *(pytest.param(name, marks=pytest.mark.exhaustive) for name in ("Keep", "template", "nodeCapacity"))],
@@ -207,6 +208,7 @@ def test_one_of_two_gpus_is_not_forgotten_in_one_boot(cluster):
     assert RememberedNode.read(cluster.slot()).allocatable[GPU] == "2"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("node_objects", "key", "value", "is_off"),
     [
@@ -273,6 +275,7 @@ def add_dra_pool(cluster, **spec):
     create_dra_objects(cluster, gpu_class, resource_claim("gpu", request("gpu")), claim_template("gpu", request("gpu")))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pods", "source"), [("All", "claim"), pytest.param("Pinned", "template", marks=pytest.mark.exhaustive)]
 )

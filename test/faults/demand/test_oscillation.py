@@ -28,6 +28,7 @@ def test_cron_job_that_arrives_during_the_shutdown_waits_for_the_same_machine():
     assert sum(pod.started is not None for pod in result.pods) == len(tasks)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seconds", "expected"), [(45 * MINUTE, [30]), pytest.param(4 * HOUR, [30, 60, 70], marks=pytest.mark.exhaustive)]
 )

@@ -53,6 +53,7 @@ def wait_for_shutdown_job(cluster):
     cluster.until("the Job", lambda: all(job.finished for job in cluster.jobs()), step=0.25)
 
 
+@pytest.mark.slow
 def test_pod_waits_for_the_shutdown_and_without_a_device_for_the_heartbeat(cluster):
     add_pool(cluster)
     serve_until_shutdown(cluster)
@@ -160,6 +161,7 @@ def test_relay_stays_off_for_ten_seconds_if_the_heartbeat_has_already_expired(cl
     assert 6 <= cluster.until("the boot", lambda: cluster.commands("a") == ["on", "off", "on"]) <= 10
 
 
+@pytest.mark.slow
 def test_pod_wakes_another_machine_if_the_shutdown_fails(cluster):
     add_pool(cluster)
     cluster.set_power_script("off", "a", commands_sent=0, code=1, seconds=10)

@@ -206,6 +206,7 @@ def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cl
     assert [cluster.slot(name).status.phase for name in "ab"] == ["ready", "ready"]
 
 
+@pytest.mark.slow
 def test_scale_down_uses_node_name_when_provider_ids_are_duplicated(cluster):
     claims = {}
     for name in ("a", "b"):

@@ -51,6 +51,7 @@ def contest_between_running_machines(cluster, *, recorded):
     return claims
 
 
+@pytest.mark.slow
 def test_copied_slot_is_invalid_until_corrected_and_the_original_keeps_working(cluster):
     add(cluster, "m")
     add(cluster, "copy", device="m")
@@ -141,6 +142,7 @@ def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, re
     assert cluster.power("new") == "up"
 
 
+@pytest.mark.slow
 def test_correct_slot_powers_off_after_the_user_confirms_its_device(cluster):
     claims = contest_between_running_machines(cluster, recorded=True)
     cluster.client.delete(Node, "old", NAMESPACE)

@@ -147,6 +147,7 @@ def test_failed_step_is_not_reported_as_done(workstation, step, condition):
     assert conditions[condition] == conditions["Ready"] == ("False", "StepFailed")
 
 
+@pytest.mark.slow
 def test_leave_job_waits_for_power_job_that_cannot_be_deleted(workstation):
     cluster = workstation
     cluster.set_power_script("off", "m", seconds=60, commands_sent=0)

@@ -122,6 +122,7 @@ def test_readiness_writes_provider_id_phase_deadline_unlock_and_status_in_order(
     assert conditions["MachineCommitted"] == "True"
 
 
+@pytest.mark.slow
 def test_shutdown_cordons_drains_and_counts_attempt_before_unsuspend(claim_lifecycle):
     expected = ["lock scale-down", "cordon", "evict", "job shutdown", "count shutdown", "unsuspend", "unlock"]
     assert claim_lifecycle.steps(*expected, during_shutdown=True) == expected

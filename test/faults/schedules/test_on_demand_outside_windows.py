@@ -38,6 +38,7 @@ def delete_pod(cluster):
     cluster.client.delete(Pod, "work", NAMESPACE, grace_period=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_idle_in_window", [False, True])
 def test_woken_machine_passes_through_a_window_without_a_cordon_or_power_cycle(cluster, is_idle_in_window):
     cluster.apply_group(wakeOnDemand=WAKE)
@@ -92,6 +93,7 @@ def test_drain_that_longhorn_blocks_after_the_window_is_given_up(cluster):
     assert (requested(cluster), cluster.commands()) == ([Call.WAKE_ON_DEMAND], ["on"])
 
 
+@pytest.mark.slow
 def test_pod_wakes_a_machine_that_a_user_released_during_the_window(cluster):
     cluster.apply_group(wakeOnDemand=WAKE)
     define(cluster, "09:00", "10:00")
@@ -103,6 +105,7 @@ def test_pod_wakes_a_machine_that_a_user_released_during_the_window(cluster):
     assert requested(cluster) == [Call.WAKE_ON_DEMAND]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", [{"killSwitch": True}, {"enabled": False, "gracefulShutdownTimeout": "0s"}])
 def test_kill_switch_and_disabling_end_and_block_wakes(cluster, change):
     cluster.apply_group(wakeOnDemand=WAKE)

@@ -87,6 +87,7 @@ def test_answer_is_stored_before_the_claim_is_created_and_inactive_starts_the_gr
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_last_answer_holds_through_every_unresolved_case_and_a_restart(cluster, running):
     def fail_watch():
         cluster.operator.cache.watches[0].fail(ForbiddenError("tideschedules is forbidden", status=403))

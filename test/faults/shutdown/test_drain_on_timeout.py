@@ -179,6 +179,7 @@ def test_failed_boot_is_forced(cluster):
     assert_pod_was_removed(cluster)
 
 
+@pytest.mark.slow
 def test_failed_boot_of_machine_that_already_ran_pods_is_not_forced(cluster, unclaim):
     """The kubelet is unreachable for a while, so the claim sends a power-on command to a running machine."""
     cluster.apply_group(drain={"timeout": "10s"}, nodeObjects="Keep")

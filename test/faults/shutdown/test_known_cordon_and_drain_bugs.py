@@ -111,6 +111,7 @@ def test_manual_cordon_during_boot_blocks_readiness_until_removed(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
 
 
+@pytest.mark.slow
 def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
     cluster.add_machine()
     cluster.apply_group(nodeObjects="Keep")
