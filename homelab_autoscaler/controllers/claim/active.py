@@ -64,6 +64,13 @@ _DEADLINE_SUSPENDED: Final = new_condition(
     "MachineAlreadyRunning",
     "The machine was already running, so the claim has no deadline while the node is running.",
 )
+_DEADLINE_WAIVED: Final = new_condition(
+    ClaimCondition.NO_DEADLINE,
+    True,
+    "MachineAlreadyRunning",
+    "The deadline has passed, but the machine has booted, so the operator keeps trying to finish the startup. If this "
+    "lasts, check the slot's conditions and the operator's log, or delete the claim.",
+)
 _DEADLINE_PAUSED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
     True,
@@ -144,7 +151,8 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
             claim = deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
         claim = deps.claim_status.clear_deadline(claim)
         return check_heartbeat(deps, snapshot, claim)
-    if is_past_deadline(claim, snapshot.now) and readiness.is_about_to_pass(snapshot):
+    if is_past_deadline(claim, snapshot.now) and readiness.has_usable_node(snapshot):
+        deps.claim_status.set_conditions(claim, _DEADLINE_WAIVED)
         return deps.after_retry_interval(snapshot.now)
     failure = _find_exceeded_startup_limit(deps, snapshot, claim)
     if failure is not None:

@@ -308,7 +308,7 @@ def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     stuck_at = timeout_start(snapshot, claim.status.started_at) + stuck_timeout(claim, snapshot.slot, deps.settings)
     if snapshot.now < stuck_at:
         return StepResult(requeue_at=stuck_at)
-    if phase.state(snapshot.decision_input()) is MachineState.STARTINGUP and not readiness.is_about_to_pass(snapshot):
+    if phase.state(snapshot.decision_input()) is MachineState.STARTINGUP and not readiness.has_usable_node(snapshot):
         end_operation(deps, snapshot, OperationEnd(EndEvent.FORCE_CLEANUP))
     return CONTINUE
 

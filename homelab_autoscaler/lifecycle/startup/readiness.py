@@ -4,8 +4,13 @@ The gate runs after the startup Job, or for a machine that was already on. It wa
 and then waits until it can accept pods. Timeouts count from timestamps on API objects, so they survive a restart.
 
 If the pool's `maxNodeProvisionTime` exceeds the sum of all startup timeouts, both waits are extended by the difference.
-Otherwise a slow machine would be powered off repeatedly, long before its claim's deadline. The gate never times out
-for a claim that found its machine running, or while `lifecycle/pause.py` pauses the claim's timers.
+Otherwise a slow machine would be powered off repeatedly, long before its claim's deadline.
+
+The gate does not time out in these cases:
+
+- The claim found its machine running.
+- `lifecycle/pause.py` has paused the claim's timers.
+- The Node is usable and has pods, and only a patch of the Node is failing.
 
 The gate is the last part of a startup, so its result uses the events of the state machine that end a startup:
 `JOB_COMPLETED` and `JOB_TIMEOUT`. This also applies if there is no Job.
@@ -41,6 +46,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
 )
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running, timeout_start
+from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.runtime import NotFoundError
@@ -81,15 +87,18 @@ class GateStart:
     driver_exit: Callable[[], DriverExit | None] = lambda: None
 
 
-def is_about_to_pass(snapshot: SlotSnapshot) -> bool:
+def has_usable_node(snapshot: SlotSnapshot) -> bool:
     """Return whether the claim's machine has booted and can accept pods, so that only the gate's writes remain.
 
-    No other timeout may fail such a claim. After an operator outage they have all expired, and pods may be running.
+    The claim's deadline and the timeout for a stuck startup do not apply then. After an operator outage both have
+    expired, and pods may be running.
     """
     claim, node = snapshot.owning_claim, snapshot.node
     if claim is None or claim.phase is not ClaimPhase.BOOTING or node is None or snapshot.group is None:
         return False
-    return snapshot.power is PowerState.ON and not snapshot.unfinished_jobs() and snapshot.gate_blocker(node) is None
+    if snapshot.is_foreign_node or snapshot.unfinished_jobs():
+        return False
+    return snapshot.power is PowerState.ON and snapshot.gate_blocker(node) is None
 
 
 def check(
@@ -112,8 +121,7 @@ def check(
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
     deadline = max(registered_at, _reused_node_due_at(deps.settings, snapshot, claim, start, extra_seconds)) + timeout
-    # A process that has just started may find the timeout expired, but must still be able to retry a failed write.
-    if found_machine_running(snapshot) or (is_about_to_pass(snapshot) and not deps.denials.is_warmed_up):
+    if found_machine_running(snapshot) or (snapshot.now >= deadline and _must_retry_after_timeout(deps, snapshot)):
         deadline = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # Only the time of the next check.
     can_retry = snapshot.now < deadline
 
@@ -147,6 +155,16 @@ def check(
     if patch_error:  # No watch event reports the end of a denial, so poll.
         return min(deadline, deps.after_retry_interval(snapshot.now))
     return requeue_at
+
+
+def _must_retry_after_timeout(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Return whether a failed patch of a usable Node is retried although the gate's timeout has expired.
+
+    It is retried if the operator has only just started, or if failing the claim could evict pods.
+    """
+    if not has_usable_node(snapshot):
+        return False
+    return not deps.denials.is_warmed_up or not is_node_empty(deps.client, snapshot.node_name)
 
 
 def _label_node(
