@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Self
 from homelab_api.conditions import sanitize_message
 from homelab_api.core import Job, Pod, devices
 from homelab_api.meta import format_time
+from homelab_autoscaler.lifecycle.failing_writes import FailureStreaks
 from homelab_autoscaler.runtime.errors import (
     ApiError,
     ConflictError,
@@ -53,11 +54,8 @@ if TYPE_CHECKING:
 
 _WEBHOOK_GRACE_SECONDS: Final = 30.0
 """How long a webhook must be unreachable before it is reported. A shorter outage is probably a restart."""
-_FAILING_WRITE_COUNT: Final = 10
-_FAILING_WRITE_SECONDS: Final = 30.0
-"""A write is reported once it has failed that many times in a row, and for this long."""
 _FAILING_WRITE_MAX_BACKOFF: Final = 60.0
-"""Shorter than for a denial, because the failure can end without a user's help."""
+"""Seconds. Shorter than for a denial, because a failing write can recover without a user's help."""
 _WARMUP_SECONDS: Final = 60.0
 """How long a new process needs to rediscover the denials that its predecessor knew."""
 _GLOBAL_EXPIRY_SECONDS: Final = 90.0
@@ -157,15 +155,6 @@ class ApiDenial:
         return f"{message.removesuffix('.')}. {_FIXES[self.reason]}" if self.reason in _FIXES else message
 
 
-class _FailureStreak(NamedTuple):
-    """Consecutive failures of one write. The times are monotonic."""
-
-    first: float
-    last: float
-    failures: int
-    controller: str
-
-
 class _Reconcile(NamedTuple):
     """The reconcile that is running in this thread, and the denials that it repeated or asked to keep."""
 
@@ -198,7 +187,8 @@ class ApiDenials:
         self._max_backoff = max_backoff
         self._lock = threading.Lock()
         self._by_key: dict[DenialKey, dict[_RequestKey, ApiDenial]] = {}
-        self._streaks: dict[tuple[DenialKey, _RequestKey], _FailureStreak] = {}
+        # A write that is still needed is retried at every resync, so older failures are obsolete.
+        self._streaks = FailureStreaks(clock, expiry=2 * max_backoff)
         self._started_at = clock.monotonic()
         self.on_change: Callable[[DenialKey], None] = lambda _: None
 
@@ -212,14 +202,16 @@ class ApiDenials:
         denial_key = GLOBAL_KEY if reconcile is None else reconcile.denial_key
         request_key = _request_key(request)
         if error is None:
-            with self._lock:
-                self._streaks.pop((denial_key, request_key), None)
+            self._streaks.record_success(denial_key, request_key)
             if denial_key in self._by_key:
                 self._record_success(denial_key, request_key)
             return
         if _should_track(request, error):
             reason = denial_reason(error)
-        elif reconcile is not None and _is_failed_write(request, error) and self._count_failure(reconcile, request_key):
+        elif reconcile is not None and _is_failed_write(request, error):
+            reconcile.still_denied.add(request_key)
+            if not self._streaks.record_failure(denial_key, request_key, reconcile.controller):
+                return
             reason = _WRITE_FAILING
         else:
             return
@@ -239,17 +231,6 @@ class ApiDenials:
         )
         if reconcile is not None and reason == _WRITE_FAILING:
             reconcile.backoffs.append((denial.retry_at - self._clock.now()).total_seconds())
-
-    def _count_failure(self, reconcile: _Reconcile, request_key: _RequestKey) -> bool:
-        """Count a failed write, and return whether it has failed for too long to be a race."""
-        reconcile.still_denied.add(request_key)
-        now, key = self._clock.monotonic(), (reconcile.denial_key, request_key)
-        expired_before = now - 2 * self._max_backoff  # A write that is still needed is repeated at each resync.
-        with self._lock:
-            self._streaks = {other: streak for other, streak in self._streaks.items() if streak.last >= expired_before}
-            first, _, failures, _ = self._streaks.get(key, (now, now, 0, ""))
-            self._streaks[key] = _FailureStreak(first, now, failures + 1, reconcile.controller)
-        return failures + 1 >= _FAILING_WRITE_COUNT and now - first >= _FAILING_WRITE_SECONDS
 
     def _record_success(self, denial_key: DenialKey, request_key: _RequestKey) -> None:
         """Remove the denials that a successful request disproves.
@@ -386,7 +367,7 @@ class ApiDenials:
         """Forget all denials, as a restart does."""
         with self._lock:
             self._by_key.clear()
-            self._streaks.clear()
+        self._streaks.clear()
 
     def forget_before(self, denial_key: DenialKey, at: datetime) -> None:
         """Remove the key's denials that began before `at`."""
@@ -413,7 +394,7 @@ class ApiDenials:
         """
         if reconcile.denial_key == GLOBAL_KEY:
             return  # The controllers that plan for all pools are throttled, so they skip writes that are still needed.
-        self._end_streaks(reconcile)
+        self._streaks.forget_others(reconcile.denial_key, reconcile.still_denied, reconcile.controller)
         if reconcile.denial_key not in self._by_key:
             return
         now = self._clock.now()
@@ -427,14 +408,6 @@ class ApiDenials:
             return denial.retry_at <= stale_before
 
         self._remove_matching(reconcile.denial_key, is_obsolete)
-
-    def _end_streaks(self, reconcile: _Reconcile) -> None:
-        """Forget the failures of writes that the controller no longer makes."""
-        with self._lock:
-            for (denial_key, request_key), streak in list(self._streaks.items()):
-                is_own = (denial_key, streak.controller) == (reconcile.denial_key, reconcile.controller)
-                if is_own and request_key not in reconcile.still_denied:
-                    del self._streaks[denial_key, request_key]
 
     def visible_denials(self, denial_key: DenialKey) -> tuple[ApiDenial, ...]:
         """Return the key's visible denials, oldest first. For `GLOBAL_KEY`, first remove those that have expired."""

@@ -10,6 +10,7 @@ import orjson
 import pytest
 from capi.workload import TOKEN, WorkloadCapiCluster, kubeconfig
 from harness.pool import PodDisruptionBudget
+from virtual.denials import DenialResponse, RequestDenier, RequestPattern
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod, Secret
@@ -305,3 +306,17 @@ def test_secret_that_the_operator_may_not_read_is_named_in_the_status_and_by_rec
     for action in (pods_to_delete, reclaim):
         with pytest.raises(ActionError, match=r'"home-kubeconfig".*secretNames'):
             action(Actor(world.client, world.clock), world.scheduled_machine("web"))
+
+
+@pytest.mark.exhaustive
+def test_failing_node_patch_backs_off_is_reported_and_succeeds_later(running):
+    denier = RequestDenier([(RequestPattern("PATCH", "/workload/.*/nodes/web"), DenialResponse(409, "Conflict", "no"))])
+    running.intercept_requests(denier.respond)
+    edit(running, nodeTaints=[])
+    running.run(120)
+    denier.hits.clear()
+    running.run(120)
+    assert 0 < len(denier.hits) <= 20
+    assert "RequestDenied" in running.reasons()
+    denier.rules.clear()
+    running.until("the taint is removed", lambda: not running.web_node.spec.taints, within=120)
