@@ -29,6 +29,8 @@ First stop Cluster Autoscaler. Then, to power off the machines in namespace {poo
 Or, to leave them on, stop the operator and remove the finalizers:
 
   kubectl -n {own} scale deployment/{deployment} --replicas=0
+  selector=$(kubectl -n {own} get deployment/{deployment} --subresource=scale -o 'jsonpath={{.status.selector}}')
+  kubectl -n {own} wait pod -l "$selector" --for=delete --timeout=5m &&
   for kind in scheduledmachines nodereclaims nodeclaims nodes.infra.homecluster.dev groups.infra.homecluster.dev; do
     kubectl -n {pools} get $kind -o name | xargs -r -I{{}} kubectl -n {pools} patch {{}} --type=merge \
 -p '{{"metadata":{{"finalizers":null}}}}'

@@ -7,7 +7,7 @@ import sys
 import pytest
 import yaml
 from doc_snippets import DOCS, code_blocks
-from installed.cluster import OPERATOR_NAMESPACE, ROOT
+from installed.cluster import MANAGER_POD, OPERATOR_NAMESPACE, ROOT
 from installed.helm import HelmCluster
 from installed.old_crds import previous_release_crds
 
@@ -110,8 +110,15 @@ def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path,
     assert all(f"{POOLS_NAMESPACE}/{name}\n" in output for name in (group.name, "rack-1", "rack-2"))
     page = " ".join((DOCS / "guides/uninstall.md").read_text().split())
     assert [line for line in output.splitlines() if line.startswith("  ") and line.strip() not in page] == []
-    # Run the commands that the check printed. After that, the check passes.
-    world.shell(output.partition("remove the finalizers:")[2].partition("Before you uninstall")[0])
+    commands = output.partition("remove the finalizers:")[2].partition("Before you uninstall")[0]
+
+    # An operator that is still running would power off the machines whose claims are deleted.
+    world.create_manager_pod()
+    with pytest.raises(AssertionError, match="timed out waiting"):
+        world.shell("set +e\n" + commands.replace("--timeout=5m", "--timeout=2s"))
+    assert pool.slot("rack-1").metadata.finalizers
+    world.client.delete(Pod, MANAGER_POD, OPERATOR_NAMESPACE)
+    world.shell(commands)
     uninstall_check(kubeconfig=world.kubeconfig)
 
 
