@@ -14,6 +14,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import psutil
+
 HERE = Path(__file__).parent
 sys.path.insert(0, str(HERE / "operators"))
 
@@ -34,7 +36,6 @@ OBJECTS = int(sys.argv[1]) if sys.argv[1:] else (100 if BRIEF else 2000)
 WORKERS = 4
 CREATORS = 4
 DEADLINE = 180.0
-TICKS = os.sysconf("SC_CLK_TCK")
 
 
 class Definition(KubeObject):
@@ -89,8 +90,7 @@ class Watcher:
 
 def cpu_seconds(pid):
     """User and system time of a process so far."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / TICKS
+    return sum(psutil.Process(pid).cpu_times()[:2])
 
 
 def wait_until(condition, what):

@@ -3,7 +3,6 @@
 Usage: run.py "NAME ..." [ARGUMENTS OF THE BENCHMARKS]
 """
 
-import contextlib
 import ctypes
 import importlib
 import multiprocessing
@@ -15,6 +14,7 @@ import traceback
 from pathlib import Path
 
 import failure_log
+import psutil
 
 PR_SET_CHILD_SUBREAPER = 36
 SIGNALS = {signal.SIGCHLD, signal.SIGHUP, signal.SIGINT, signal.SIGTERM}
@@ -33,16 +33,6 @@ def run_benchmark(name: str, directory: Path) -> None:
         os._exit(1)  # A normal exit would wait for threads and worker processes.
 
 
-def child_pids() -> list[int]:
-    """Return the children of this process, including zombies."""
-    found = []
-    for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            if b"\nPPid:\t%d\n" % os.getpid() in (process / "status").read_bytes():
-                found.append(int(process.name))
-    return found
-
-
 def supervise(name: str) -> bool:
     """Run one benchmark, and return whether it ran to its end. Exit after a signal."""
     print(f"Benchmark {name}")
@@ -54,9 +44,9 @@ def supervise(name: str) -> bool:
                 if (number := signal.sigwait(SIGNALS)) != signal.SIGCHLD:
                     sys.exit(128 + number)
         finally:
-            while pids := child_pids():
-                os.kill(pids[0], signal.SIGKILL)
-                os.waitpid(pids[0], 0)
+            while children := psutil.Process().children():
+                children[0].kill()
+                children[0].wait()
         if process.exitcode:
             error = Path(directory, "error")
             text = f"{name} crashed with exit code {process.exitcode}\n{error.read_text() if error.exists() else ''}"

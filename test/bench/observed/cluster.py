@@ -16,6 +16,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import psutil
+
 from homelab_api import names
 from homelab_api.core import Lease, Secret
 from homelab_api.crd import definitions
@@ -168,8 +170,7 @@ class ObservedCluster:
 
     def cpu_seconds(self) -> float:
         """Return the CPU seconds that the operator has used."""
-        fields = Path(f"/proc/{self.children.named('manager').pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        return sum(psutil.Process(self.children.named("manager").pid).cpu_times()[:2])
 
     def revision(self) -> int:
         """Return the API server's latest resourceVersion."""
