@@ -410,7 +410,6 @@ def test_deployment_converges_despite_api_faults(title):
         world.plane.server.faults.add(FAULTS[title])
         await retry(lambda: world.create(DEPLOYMENTS, deployment(3)), world)
         await retry(lambda: wait_until_available(world, 3), world)
-        # As in Kubernetes, a lost reply to a create can briefly cause an extra pod.
         await world.advance(60)
         assert len(await retry(lambda: world.items(PODS), world)) == 3
         owner = await retry(lambda: get_or_none(world, DEPLOYMENTS, "web"), world)
@@ -421,6 +420,8 @@ def test_deployment_converges_despite_api_faults(title):
             return not await world.items(PODS) and not await world.items(REPLICA_SETS)
 
         await retry(lambda: world.eventually(empty, "everything is gone", within=120), world)
+        if FAULTS[title].kind != "drop-reply":  # As in Kubernetes, a lost reply to a create can cause an extra pod.
+            assert sum(write.resource == "pods" and write.type == "ADDED" for write in world.plane.server.writes) == 3
 
     run(scenario, "n1")
 
