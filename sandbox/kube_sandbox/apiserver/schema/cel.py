@@ -22,6 +22,8 @@ from kube_sandbox.apiserver.schema.cel_libraries import FUNCTIONS
 from kube_sandbox.apiserver.schema.shape import UNSET, Shape
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from kube_sandbox.apimachinery.types import JsonObject
 
 _ESCAPES = {"__": "__underscores__", ".": "__dot__", "-": "__dash__", "/": "__slash__"}
@@ -51,7 +53,8 @@ _RESERVED = frozenset(
     ]
 )
 _OLD_SELF = re.compile(r"\boldSelf\b")
-_USES_WHOLE_VALUE = re.compile(r"\b(self|oldSelf)\b(?!\.\w+\b(?!\())")
+_FIELD_PATH = re.compile(r"\w+(?:\.\w+\b(?!\s*\())*")
+"""A variable with the fields that are selected from it, such as `object.spec` in `object.spec.size()`."""
 
 
 class CelError(ValueError):
@@ -88,12 +91,27 @@ def evaluate_with_extensions(expression: str, variables: JsonObject) -> Any:
 
 
 def run(expression: str, variables: JsonObject) -> Any:
-    """Evaluate an expression. The extension functions are slow to register and are added only if needed.
+    """Evaluate an expression. Do not modify the result, because it may be cached.
 
     Raises:
         CelError: The expression does not compile.
         RuntimeError, ValueError, TypeError, KeyError: The evaluation failed.
     """
+    # Most writes do not change the fields that an expression reads, so its result can be reused.
+    variables = _select(variables, _field_paths(expression))
+    if any(map(callable, variables.values())):
+        return _evaluate(expression, variables)
+    return _evaluate_cached(expression, pickle.dumps(variables))
+
+
+@lru_cache(maxsize=2048)
+def _evaluate_cached(expression: str, variables: bytes) -> Any:
+    """Evaluate an expression. The variables are pickled so that they can be part of the cache key."""
+    return _evaluate(expression, pickle.loads(variables))  # noqa: S301 - pickled by the caller
+
+
+def _evaluate(expression: str, variables: JsonObject) -> Any:
+    """Evaluate an expression. The extension functions are slow to register and are added only if needed."""
     try:
         return compile_expression(expression).execute(variables)
     except RuntimeError as error:
@@ -104,12 +122,17 @@ def run(expression: str, variables: JsonObject) -> Any:
 
 
 @lru_cache(maxsize=1024)
-def _is_true(expression: str, variables: bytes) -> bool:
-    """Evaluate a rule. The result is cached because each status write checks the unchanged spec again.
+def _field_paths(expression: str) -> frozenset[tuple[str, ...]]:
+    """Return the paths that an expression may read. Other words, such as those in strings, add harmless paths."""
+    return frozenset(tuple(path.split(".")) for path in _FIELD_PATH.findall(expression))
 
-    The variables are pickled so that they can be part of the cache key.
-    """
-    return run(expression, pickle.loads(variables)) is True  # noqa: S301 - pickled by the caller
+
+def _select(value: Any, paths: Collection[tuple[str, ...]]) -> Any:
+    """Return the parts of a value that are at or below these paths."""
+    if not isinstance(value, dict) or () in paths:
+        return value
+    keys = sorted(value.keys() & {path[0] for path in paths})
+    return {key: _select(value[key], [path[1:] for path in paths if path[0] == key]) for key in keys}
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,7 +188,7 @@ class ValidationRule:
             variables = {"self": to_cel_value(value, shape, self.rule)}
             if self.transition:
                 variables["oldSelf"] = to_cel_value(old, shape, self.rule)
-            passed = _is_true(self.rule, pickle.dumps(variables))
+            passed = run(self.rule, variables) is True
         except CelError as error:
             return [self._cause(value, path, f"{error}", evaluation_error=True)]
         except (RuntimeError, ValueError, TypeError, KeyError, OverflowError) as error:
@@ -202,10 +225,10 @@ class ValidationRule:
 
 
 def _used_fields(body: Any, rule: str) -> Any:
-    """Return the part of a whole object that a rule can read, so that other changes keep its cached result valid."""
+    """Return the part of a whole object that a rule can read, so that the rest is not converted."""
     if not isinstance(body, dict):
         return body
-    is_whole = _USES_WHOLE_VALUE.search(rule)
+    is_whole = not _field_paths(rule).isdisjoint({("self",), ("oldSelf",)})
     used = {key: item for key, item in body.items() if is_whole or escape_identifier(key) in rule}
     if "metadata" in used:  # kube-apiserver shows a rule only these two fields.
         used["metadata"] = {key: item for key, item in used["metadata"].items() if key in {"name", "generateName"}}
