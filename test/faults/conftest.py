@@ -17,9 +17,12 @@ structlog.configure(
 )
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def shared_harness(tmp_path_factory):
-    """Start one control plane per pytest worker. Each test gets its own namespace and machines."""
+    """Start a control plane in which each test gets its own namespace and machines.
+
+    It stops after each test module, because the heartbeats of its machines would slow down all later tests.
+    """
     with HarnessCluster(tmp_path_factory.mktemp("world")) as running:
         yield running
 

@@ -84,7 +84,7 @@ def quick_settings() -> Settings:
 
 
 class HarnessCluster:
-    """A control plane that all tests of a pytest worker share. Use it as a context manager."""
+    """A control plane that several tests can share. Use it as a context manager."""
 
     def __init__(
         self,
