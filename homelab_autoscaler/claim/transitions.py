@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
 from homelab_autoscaler.claim.sources import awaits_power_test, source_of
 
 if TYPE_CHECKING:
@@ -44,6 +44,10 @@ RELEASE_REASONS: Final = frozenset(
 """The reasons with which a source can release a claim. See `ClaimFactory.release`."""
 POWER_OFF_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.KILL_SWITCH, Reason.KEPT_OFF})
 """The release reasons that mean "power this machine off". All others only mean that it is no longer needed."""
+_SCALE_DOWN_REASONS: Final = {
+    Call.DELETE_NODES: Reason.NODE_DELETED,
+    Call.DECREASE_TARGET_SIZE: Reason.CANCELLED_BY_DECREASE,
+}
 _COMPLETION_REASONS: Final = RELEASE_REASONS | {Reason.ABANDONED}
 _READY_REASONS: Final = frozenset({Reason.MACHINE_READY, Reason.MACHINE_ADOPTED})
 
@@ -92,10 +96,13 @@ def check_transition(name: str, origin: ClaimPhase, to: ClaimPhase, reason: Reas
 def end_reason(claim: NodeClaim) -> Reason:
     """Return why the claim was released, as recorded in its `end-reason` annotation.
 
-    Without a valid annotation, a user is assumed to have deleted the claim, and the reason is DeletedByHand.
+    Without a valid annotation, a user is assumed to have deleted the claim, and the reason is DeletedByHand. The
+    exception is a claim whose `spec.request.call` is a scale-down.
     """
     value = claim.metadata.annotations.get(names.ANNOTATION_END_REASON, "")
-    return Reason(value) if value in RELEASE_REASONS else Reason.DELETED_BY_HAND
+    if value in RELEASE_REASONS:
+        return Reason(value)
+    return _SCALE_DOWN_REASONS.get(claim.spec.request.call, Reason.DELETED_BY_HAND)
 
 
 def demands_power_off(claim: NodeClaim) -> bool:
