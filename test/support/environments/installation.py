@@ -5,12 +5,14 @@ import re
 import subprocess
 import sys
 
+import pytest
 from installed.cluster import OPERATOR_NAMESPACE
 
 from environments.cluster import KubectlCluster
 from environments.config import Environment
 from environments.installers import AUTOSCALER, Helm, Kustomize, Release
 from homelab_api.crd import definitions
+from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 
@@ -84,8 +86,10 @@ class Installation:
         return re.findall(r'"version": ?"([^"]+)"', log)[0]
 
     def doctor(self) -> None:
-        """Require `doctor` to exit with code 0."""
-        self.command("doctor", f"--namespace={POOLS_NAMESPACE}")
+        """Require `doctor` to exit with code 0. It runs in this process, because most scenarios call it."""
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("KUBECONFIG", self._env.kubeconfig)
+            assert main(["doctor", f"--namespace={POOLS_NAMESPACE}"]) == 0, "see the captured output of `doctor`"
 
     def scale(self, deployment: str, replicas: int) -> None:
         """Scale a Deployment. When scaling to 0, wait until its pods are gone."""
