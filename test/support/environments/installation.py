@@ -86,7 +86,7 @@ class Installation:
         return re.findall(r'"version": ?"([^"]+)"', log)[0]
 
     def doctor(self) -> None:
-        """Require `doctor` to exit with code 0. It runs in this process, because most scenarios call it."""
+        """Require `doctor` to exit with code 0. It runs in this process to save the import time."""
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("KUBECONFIG", self._env.kubeconfig)
             assert main(["doctor", f"--namespace={POOLS_NAMESPACE}"]) == 0, "see the captured output of `doctor`"
