@@ -19,6 +19,7 @@ from homelab_autoscaler.claim.availability import (
     find_obstacles,
     is_ready_for_handover,
 )
+from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.ranking import slot_rank
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.wording import is_failure
@@ -26,7 +27,7 @@ from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
-from homelab_autoscaler.phase import has_foreign_cordon, observed_power
+from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
@@ -122,23 +123,37 @@ class Candidates:
         was_just_used = self._now - entry.rank.last_used < timedelta(seconds=self._settings.flapping_pause)
         return not (entry.claim and entry.claim.committed), not was_just_used, entry.rank
 
-    def why_no_room(self, claim: NodeClaim, group: Group, node: CoreNode | None) -> Rejection | None:
+    def why_no_room(self, entry: Candidate, claim: NodeClaim) -> Rejection | None:
         """Return why pending pods should not wait for a machine that is already requested, or None."""
+        group, node = entry.group, self._view.node_of(entry.slot)
         if not claim.committed and observed_power(node) is not PowerState.ON:
             if cut := find_power_cut(group):
                 return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {cut.message}")
             if reason := self._why_frozen(group):
                 return reason
         if claim.phase is not ClaimPhase.READY:
-            if source_of(claim).never_powers_on:
-                return _unavailable("is waiting to be powered on manually")
-            is_cordoned = node is not None and has_foreign_cordon(node) and observed_power(node) is PowerState.ON
-            return _unavailable("is cordoned") if is_cordoned else None
+            return self._why_not_starting(entry, claim, node)
         if observed_power(node) is not PowerState.ON:
             return _unavailable("is not responding")
         until = settled_at(self._view, claim, self._settings, self._now)
         self.recheck(until)
         return None if until is not None and self._now < until else _ALREADY_ON
+
+    def _why_not_starting(self, entry: Candidate, claim: NodeClaim, node: CoreNode | None) -> Rejection | None:
+        """Return why a pending or booting claim is not expected to become ready soon, or None."""
+        if source_of(claim).never_powers_on:
+            return _unavailable("is waiting to be powered on manually")
+        if node is None or not unusable_reason(node, entry.group.spec.node_readiness_taints, ignore_own_cordon=True):
+            return None
+        if has_foreign_cordon(node) and observed_power(node) is PowerState.ON:
+            return _unavailable("is cordoned")
+        since = claim.status.power_requested_at or claim.metadata.creation_timestamp
+        if not claim.committed or since is None:
+            return None
+        # Limit how long pods wait, because the claim may stay active for much longer if its machine is running.
+        due_at = claim.spec.deadline_at or since + boot_window(claim, entry.slot, self._settings)
+        self.recheck(due_at)
+        return _unavailable("cannot accept pods") if self._now >= due_at else None
 
     def cost(self, entry: Candidate) -> Decimal:
         """Return the hourly cost of using the machine, for comparison with the others."""

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.meta import format_duration, format_time
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
+from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.nodeclaim import StrayPod
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import hourly_rate
@@ -150,7 +150,7 @@ def _describe(blocking_pods: Sequence[BlockingPod]) -> str:
 def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether a pod that needs the machine gets a new claim when the owning claim or a power cut ends."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
-    may_have_pods = snapshot.unclaimed_since_resume or (claim is not None and claim.phase is ClaimPhase.READY)
+    may_have_pods = snapshot.unclaimed_since_resume or (claim is not None and claim.active)
     if not may_have_pods or group is None or node is None:
         return False
     if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):

@@ -331,9 +331,7 @@ class WakePlanner:
         )
         if entry.claim is None:
             return replace(machine, cost=self._candidates.cost(entry), obstacle=entry.obstacle)
-        return replace(
-            machine, is_requested=True, obstacle=self._candidates.why_no_room(entry.claim, entry.group, node)
-        )
+        return replace(machine, is_requested=True, obstacle=self._candidates.why_no_room(entry, entry.claim))
 
 
 def _can_cancel(claim: NodeClaim) -> bool:

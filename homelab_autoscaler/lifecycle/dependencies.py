@@ -28,6 +28,7 @@ from homelab_autoscaler.lifecycle.shutdown.node_deletion import NodeDeleter
 from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, CachedSnapshotReader, UncachedSnapshotReader
 from homelab_autoscaler.lifecycle.startup.cancel import UnlaunchedStartups
+from homelab_autoscaler.lifecycle.startup.overdue import OverdueStartups
 from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
 from homelab_autoscaler.lifecycle.status.metering import Metering
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
@@ -113,6 +114,7 @@ class Dependencies:
         self.pods = JobPodInspector(client, settings)
         self.power_status = PowerConditionTracker(client, self.pods)
         self.unlaunched = UnlaunchedStartups()
+        self.overdue_startups = OverdueStartups(client, settings)
         self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
 
         # Readers.

@@ -10,6 +10,7 @@ from homelab_api.meta import ALL_FIELDS, KubeModel, KubeObject, ResourceInfo, Ti
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from datetime import datetime
 
 
 class PersistentVolumeClaimSource(KubeModel):
@@ -35,9 +36,10 @@ class PodContainer(KubeModel):
 
 
 class PodSpec(KubeModel):
-    """The node, containers and volumes of a pod."""
+    """The node, restart policy, containers and volumes of a pod."""
 
     node_name: str = ""
+    restart_policy: str = "Always"
     containers: list[PodContainer] = Field(default_factory=list)
     init_containers: list[PodContainer] = Field(default_factory=list)
     volumes: list[PodVolume] = Field(default_factory=list)
@@ -127,6 +129,12 @@ class Pod(KubeObject):
     def pvc_names(self) -> list[str]:
         """Names of the pod's PersistentVolumeClaims."""
         return pvc_names(self.name, self.spec.volumes)
+
+    def was_scheduled_after(self, at: datetime) -> bool:
+        """Return whether the pod was bound to its node after `at`."""
+        times = (entry.last_transition_time for entry in self.status.conditions if entry.type == "PodScheduled")
+        scheduled_at = next(times, None) or self.metadata.creation_timestamp
+        return scheduled_at is not None and scheduled_at > at
 
 
 def pvc_names(pod_name: str, volumes: Sequence[PodVolume]) -> list[str]:

@@ -13,7 +13,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.meta import format_duration, format_time
+from homelab_api.meta import Condition, format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_past_deadline
@@ -34,7 +34,6 @@ from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_req
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.intent import Intent, Release, expiry_intent
 from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
-from homelab_autoscaler.lifecycle.startup import readiness
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
@@ -63,13 +62,6 @@ _DEADLINE_SUSPENDED: Final = new_condition(
     True,
     "MachineAlreadyRunning",
     "The machine was already running, so the claim has no deadline while the node is running.",
-)
-_DEADLINE_WAIVED: Final = new_condition(
-    ClaimCondition.NO_DEADLINE,
-    True,
-    "MachineAlreadyRunning",
-    "The deadline has passed, but the machine has booted, so the operator keeps trying to finish the startup. If this "
-    "lasts, check the slot's conditions and the operator's log, or delete the claim.",
 )
 _DEADLINE_PAUSED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
@@ -146,13 +138,14 @@ def pause_in_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
 
 def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Check the heartbeat of a ready claim, or the deadline of any other. Return when to requeue, or None."""
+    deps.overdue_startups.observe(snapshot)
     if claim.phase is ClaimPhase.READY:
         if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
             claim = deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
         claim = deps.claim_status.clear_deadline(claim)
         return check_heartbeat(deps, snapshot, claim)
-    if is_past_deadline(claim, snapshot.now) and readiness.has_usable_node(snapshot):
-        deps.claim_status.set_conditions(claim, _DEADLINE_WAIVED)
+    if is_past_deadline(claim, snapshot.now) and deps.overdue_startups.is_postponed(snapshot):
+        deps.claim_status.set_conditions(claim, _deadline_waived(snapshot))
         return deps.after_retry_interval(snapshot.now)
     failure = _find_exceeded_startup_limit(deps, snapshot, claim)
     if failure is not None:
@@ -161,6 +154,17 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     _update_no_deadline_condition(deps, snapshot, claim)
     pause = PausedTimers.read_active(claim, snapshot.now)
     return pause.until if pause is not None else claim.spec.deadline_at
+
+
+def _deadline_waived(snapshot: SlotSnapshot) -> Condition:
+    """Return the condition of a claim whose startup continues after its deadline."""
+    problem = snapshot.gate_blocker(snapshot.node) if snapshot.node else None
+    fix = f"fix the node ({problem})" if problem else "check the slot's conditions and the operator's log"
+    message = (
+        "The deadline has passed, but the machine has booted and may be running pods, so the operator keeps trying to "
+        f"finish the startup. If this lasts, {fix}, or delete the claim to power the machine off."
+    )
+    return new_condition(ClaimCondition.NO_DEADLINE, True, "MachineAlreadyRunning", message)
 
 
 def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:

@@ -29,7 +29,7 @@ from homelab_autoscaler.lifecycle.pause import (
 )
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
-from homelab_autoscaler.lifecycle.startup import already_on, readiness, reuse
+from homelab_autoscaler.lifecycle.startup import already_on, reuse
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
 from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
@@ -308,7 +308,8 @@ def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     stuck_at = timeout_start(snapshot, claim.status.started_at) + stuck_timeout(claim, snapshot.slot, deps.settings)
     if snapshot.now < stuck_at:
         return StepResult(requeue_at=stuck_at)
-    if phase.state(snapshot.decision_input()) is MachineState.STARTINGUP and not readiness.has_usable_node(snapshot):
+    is_starting = phase.state(snapshot.decision_input()) is MachineState.STARTINGUP
+    if is_starting and not deps.overdue_startups.is_postponed(snapshot):
         end_operation(deps, snapshot, OperationEnd(EndEvent.FORCE_CLEANUP))
     return CONTINUE
 

@@ -101,7 +101,7 @@ def is_ignored_replacement(snapshot: SlotSnapshot, pod: Pod) -> bool:
     Like a DaemonSet's pod, it would come back after each eviction, so the drain leaves it alone.
     """
     started_at = current_drain_start(snapshot) if _is_unneeded(snapshot) else None
-    return started_at is not None and is_ignored(pod, snapshot.group) and _was_scheduled_after(pod, started_at)
+    return started_at is not None and is_ignored(pod, snapshot.group) and pod.was_scheduled_after(started_at)
 
 
 def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> bool:
@@ -114,7 +114,7 @@ def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> boo
         return True
     boot_at = _failed_boot_at(snapshot)
     # A running machine also gets a power-on command if its Node is not Ready. Its pods are older than that command.
-    return boot_at is not None and pods is not None and all(_was_scheduled_after(pod, boot_at) for pod in pods)
+    return boot_at is not None and pods is not None and all(pod.was_scheduled_after(boot_at) for pod in pods)
 
 
 def skips_waits(snapshot: SlotSnapshot) -> bool:
@@ -169,9 +169,3 @@ def _failed_boot_at(snapshot: SlotSnapshot) -> datetime | None:
     """Return when the power-on command was sent, if the owning claim sent one and then failed to become ready."""
     claim = snapshot.owning_claim
     return claim.status.power_requested_at if claim and claim.status.reason in STARTUP_FAILURES else None
-
-
-def _was_scheduled_after(pod: Pod, at: datetime) -> bool:
-    times = (entry.last_transition_time for entry in pod.status.conditions if entry.type == "PodScheduled")
-    scheduled_at = next(times, None) or pod.metadata.creation_timestamp
-    return scheduled_at is not None and scheduled_at > at

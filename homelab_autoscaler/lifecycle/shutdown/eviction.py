@@ -106,13 +106,18 @@ def list_unfinished_pods(
         return error.items, error
 
 
-def is_node_empty(client: Client, node_name: str) -> bool:
-    """Return whether a drain has no pod to remove. False if the pods cannot be listed."""
+def has_pod_or_unknown(client: Client, node_name: str, matches: Callable[[Pod], bool]) -> bool:
+    """Return whether an unfinished pod on the Node matches. True if the pods cannot be listed."""
     try:
         pods, incomplete = list_unfinished_pods(client, node_name)
     except ApiError:
-        return False
-    return incomplete is None and not any(map(needs_eviction, pods))
+        return True
+    return incomplete is not None or any(map(matches, pods))
+
+
+def is_node_empty(client: Client, node_name: str) -> bool:
+    """Return whether a drain has no pod to remove. False if the pods cannot be listed."""
+    return not has_pod_or_unknown(client, node_name, needs_eviction)
 
 
 def is_overdue(pod: Pod, now: datetime) -> bool:

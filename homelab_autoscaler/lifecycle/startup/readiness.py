@@ -10,7 +10,7 @@ The gate does not time out in these cases:
 
 - The claim found its machine running.
 - `lifecycle/pause.py` has paused the claim's timers.
-- The Node is usable and has pods, and only a patch of the Node is failing.
+- The Node already has pods. See `overdue.py`.
 
 The gate is the last part of a startup, so its result uses the events of the state machine that end a startup:
 `JOB_COMPLETED` and `JOB_TIMEOUT`. This also applies if there is no Job.
@@ -28,7 +28,7 @@ import structlog
 
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, Reason
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
 from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
@@ -46,7 +46,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
 )
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running, timeout_start
-from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
+from homelab_autoscaler.lifecycle.startup.overdue import can_pass_gate
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.runtime import NotFoundError
@@ -87,20 +87,6 @@ class GateStart:
     driver_exit: Callable[[], DriverExit | None] = lambda: None
 
 
-def has_usable_node(snapshot: SlotSnapshot) -> bool:
-    """Return whether the claim's machine has booted and can accept pods, so that only the gate's writes remain.
-
-    The claim's deadline and the timeout for a stuck startup do not apply then. After an operator outage both have
-    expired, and pods may be running.
-    """
-    claim, node = snapshot.owning_claim, snapshot.node
-    if claim is None or claim.phase is not ClaimPhase.BOOTING or node is None or snapshot.group is None:
-        return False
-    if snapshot.is_foreign_node or snapshot.unfinished_jobs():
-        return False
-    return snapshot.power is PowerState.ON and snapshot.gate_blocker(node) is None
-
-
 def check(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
 ) -> OperationEnd | datetime:
@@ -113,6 +99,7 @@ def check(
         ConflictError: The Node or the claim changed since it was read. The next step decides again.
     """
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
+    deps.overdue_startups.observe(snapshot)
     start = _exclude_pauses(snapshot, start)
     node = snapshot.node
     extra_seconds = deps.settings.extra_provision_time(group.spec.max_node_provision_time)
@@ -158,13 +145,10 @@ def check(
 
 
 def _must_retry_after_timeout(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Return whether a failed patch of a usable Node is retried although the gate's timeout has expired.
-
-    It is retried if the operator has only just started, or if failing the claim could evict pods.
-    """
-    if not has_usable_node(snapshot):
-        return False
-    return not deps.denials.is_warmed_up or not is_node_empty(deps.client, snapshot.node_name)
+    """Return whether the gate keeps trying although its timeout has expired."""
+    if can_pass_gate(snapshot) and not deps.denials.is_warmed_up:
+        return True  # The operator has only just started, so it has had no time to retry a failed patch.
+    return deps.overdue_startups.has_pods_to_protect(snapshot)
 
 
 def _label_node(

@@ -1,12 +1,17 @@
 """A machine boots, but the operator cannot finish the startup until all of the claim's timeouts have expired."""
 
+from datetime import timedelta
+
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.denials import RBAC_DENIAL, DenialResponse, RequestDenier, RequestPattern
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
+from homelab_api import names
 from homelab_api.core import Pod
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.lifecycle.startup import overdue
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -16,12 +21,13 @@ SERVER_ERROR = DenialResponse(500, "InternalError", "etcdserver: request timed o
 NODE_PATCH = RequestPattern("PATCH", "/api/v1/nodes/.+")
 SLOT_PATCH = RequestPattern("PATCH", ".*/nodes/m")
 PAST_ALL_TIMEOUTS = 30 * 60
+TOLERANT_TASK = {"tolerations": [{"operator": "Exists"}], "restartPolicy": "Never"}
 
 
-def start_boot(cluster, **machine):
+def start_boot(cluster, pod=None, **machine):
     cluster.apply_group(template={"capacity": CAPACITY}, wakeOnDemand={}, nodeReadinessTaints=[STARTING])
     cluster.add_machine(boot_seconds=20, **machine)
-    create_pending_pod(cluster.client, "work")
+    create_pending_pod(cluster.client, "work", **(pod or {}), nodeSelector={names.LABEL_GROUP: "pool"})
     cluster.until("the power-on was sent", lambda: cluster.power() == "booting")
     (claim,) = cluster.claims()
     return claim
@@ -105,3 +111,115 @@ def test_machine_that_cannot_accept_pods_is_powered_off(cluster):
     run_without_operator(cluster)
     cluster.run(20)
     assert (cluster.phase(claim), cluster.commands()) == ("failed", ["on", "off"])
+
+
+@pytest.mark.slow
+def test_pod_on_a_node_that_was_never_usable_postpones_no_timeout(cluster):
+    claim = start_boot(cluster, TOLERANT_TASK, taints=(STARTING,))
+    cluster.until("the pod runs", lambda: cluster.get(Pod, "work").status.phase == "Running")
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=260, step=5)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("pod", "seconds"), [({}, 600), (TOLERANT_TASK, PAST_ALL_TIMEOUTS)], ids=["service", "task"])
+def test_taint_after_the_deadline_evicts_no_pod(cluster, pod, seconds):
+    claim = start_boot(cluster, pod)
+    run_without_operator(cluster)
+    cluster.set_taints(STARTING)
+    cluster.run(seconds)
+    assert STARTING["key"] in cluster.refetch(claim).condition("NoDeadline").message
+    cluster.set_taints()
+    assert_becomes_ready_with_its_pod(cluster, claim)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("delay", [400, PAST_ALL_TIMEOUTS], ids=["past-gate-timeout", "past-all-timeouts"])
+def test_short_heartbeat_loss_while_a_patch_fails_evicts_no_pod(cluster, delay):
+    claim = start_boot(cluster)
+    cluster.intercept_requests(RequestDenier([(NODE_PATCH, SERVER_ERROR)]).respond)
+    cluster.run(delay)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(120)
+    cluster.intercept_requests(lambda *_: None)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    assert_becomes_ready_with_its_pod(cluster, claim)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("pod", "is_hung", "limit"),
+    [({}, False, 900), (TOLERANT_TASK, True, 900), (TOLERANT_TASK, False, 1800)],
+    ids=["service", "hung-kubelet", "endless-task"],
+)
+def test_pod_keeps_a_broken_machine_on_only_for_a_limited_time(cluster, monkeypatch, pod, is_hung, limit):
+    monkeypatch.setattr(overdue, "_MAX_TASK_WAIT", timedelta(seconds=1600))
+    start_boot(cluster, pod)
+    run_without_operator(cluster)
+    cluster.set_taints(STARTING)
+    cluster.set_behaviour("m", kubelet_hung=is_hung)
+    cluster.run(limit - 300)
+    assert cluster.commands() == ["on"]
+    cluster.until("off", lambda: "off" in cluster.commands(), within=300, step=5)
+
+
+@pytest.mark.slow
+def test_new_pod_does_not_wait_for_an_overdue_unusable_machine(cluster):
+    start_boot(cluster)
+    cluster.add_machine("spare", boot_seconds=20)
+    run_without_operator(cluster)
+    cluster.set_taints(STARTING)
+    create_pending_pod(cluster.client, "next")
+    cluster.until("the next pod runs", lambda: cluster.get(Pod, "next").status.phase == "Running", within=120)
+    assert cluster.commands() == ["on"]
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    cluster.until("off", lambda: cluster.power() == "off", within=120)
+
+
+@pytest.mark.slow
+def test_pod_waits_for_a_running_but_unusable_machine_for_one_boot_window(cluster):
+    cluster.apply_group(template={"capacity": CAPACITY}, wakeOnDemand={}, nodeReadinessTaints=[STARTING])
+    cluster.add_machine(on=True, boot_seconds=1, taints=(STARTING,))
+    cluster.run(5)
+    cluster.create_manual_claim("mine")
+    cluster.add_machine("spare", boot_seconds=20)
+    create_pending_pod(cluster.client, "work")
+    cluster.run(600)
+    assert cluster.commands("spare") == []
+    cluster.until("the pod runs", lambda: cluster.get(Pod, "work").status.phase == "Running", within=200, step=5)
+    assert (cluster.commands(), cluster.commands("spare")) == ([], ["on"])
+
+
+def boot_with_expiry_and_pod(cluster):
+    cluster.apply_group(
+        template={"capacity": CAPACITY}, wakeOnDemand={"idleTimeout": "1m"}, nodeReadinessTaints=[STARTING]
+    )
+    cluster.add_machine(boot_seconds=20)
+    cluster.create_manual_claim("short", expiresAt=format_time(cluster.clock.now() + timedelta(minutes=3)))
+    cluster.until("the power-on was sent", lambda: cluster.power() == "booting")
+    create_pending_pod(cluster.client, "work")
+
+
+def assert_stays_on_until_its_pod_ends(cluster):
+    cluster.run(200)
+    assert cluster.commands() == ["on"]
+    assert cluster.get(Pod, "work").status.phase == "Running"
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    cluster.until("off", lambda: cluster.power() == "off", within=180, step=5)
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("taints", [(), (STARTING,)], ids=["usable", "unusable"])
+def test_claim_that_expired_during_the_outage_hands_its_machine_to_a_running_pod(cluster, taints):
+    boot_with_expiry_and_pod(cluster)
+    run_without_operator(cluster)
+    cluster.set_taints(*taints)
+    assert_stays_on_until_its_pod_ends(cluster)
+
+
+@pytest.mark.slow
+def test_ready_claim_that_expires_on_an_unusable_node_hands_its_machine_to_a_running_pod(cluster):
+    boot_with_expiry_and_pod(cluster)
+    cluster.run(60)
+    cluster.set_taints(STARTING)
+    assert_stays_on_until_its_pod_ends(cluster)

@@ -101,7 +101,8 @@ def test_pause_ends_after_24_hours(cluster):
     assert paused_reasons(cluster, claim) == ["NodeCordoned"] * 2
     cluster.run(60)
     assert paused_reasons(cluster, claim) == []
-    cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=260, step=10)
+    # The restart in `skip_ahead` gives a Node with pods one boot window to recover.
+    cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=640, step=10)
 
 
 @pytest.mark.exhaustive

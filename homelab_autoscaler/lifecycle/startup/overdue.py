@@ -1,0 +1,94 @@
+"""Postpones the timeouts of a startup whose Node already has pods.
+
+The scheduler does not wait for the readiness gate. During an operator outage, or while a write keeps failing, pods
+therefore start on a machine whose claim is still `booting`. Failing that claim would evict them.
+
+| The Node | The timeouts are postponed |
+|---|---|
+| Is usable | while it has pods |
+| Became unusable after a pod was scheduled | for one boot window |
+| Became unusable after a task, such as a Job's pod, was scheduled | while that task and the kubelet run, up to a day |
+
+See docs/design/decisions.md.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import ClaimPhase
+from homelab_autoscaler.claim.deadlines import boot_window
+from homelab_autoscaler.lifecycle.shutdown.eviction import has_pod_or_unknown, is_node_empty, needs_eviction
+
+if TYPE_CHECKING:
+    from homelab_api.core import Pod
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.settings import Settings
+
+_MAX_TASK_WAIT: Final = timedelta(hours=24)
+"""The limit for a task, which may never finish on a broken Node."""
+
+
+class OverdueStartups:
+    """Tracks since when the Node of each booting claim has been unusable, which Kubernetes does not record for taints.
+
+    The times are kept in memory. After a restart they count from the first observation, which only delays a timeout.
+    """
+
+    def __init__(self, client: Client, settings: Settings) -> None:
+        self._client, self._settings = client, settings
+        self._unusable_since: dict[tuple[str, str], tuple[str, datetime]] = {}  # Slot key -> (claim UID, time)
+
+    def observe(self, snapshot: SlotSnapshot) -> datetime | None:
+        """Record the Node's state. Return since when it has been unusable, or None if it is usable or not booting."""
+        claim = _booting_claim(snapshot)
+        if claim is None or _is_usable(snapshot):
+            self._unusable_since.pop(snapshot.key, None)
+            return None
+        uid, since = self._unusable_since.get(snapshot.key, ("", snapshot.now))
+        if uid != claim.uid:
+            since = snapshot.now
+            self._unusable_since[snapshot.key] = (claim.uid, since)
+        return since
+
+    def is_postponed(self, snapshot: SlotSnapshot) -> bool:
+        """Return whether the claim's deadline and the timeout for a stuck startup do not apply now."""
+        return self.has_pods_to_protect(snapshot) or can_pass_gate(snapshot)
+
+    def has_pods_to_protect(self, snapshot: SlotSnapshot) -> bool:
+        """Return whether a row of the table above applies. This lists the Node's pods on the API server."""
+        claim, unusable_since = _booting_claim(snapshot), self.observe(snapshot)
+        if claim is None or snapshot.node is None:
+            return False
+        if unusable_since is None:
+            return not is_node_empty(self._client, snapshot.node_name)
+        elapsed = snapshot.now - unusable_since
+        only_tasks = elapsed >= boot_window(claim, snapshot.slot, self._settings)
+        if only_tasks and (elapsed >= _MAX_TASK_WAIT or not snapshot.is_kubelet_running):
+            return False
+
+        def is_protected(pod: Pod) -> bool:
+            if not needs_eviction(pod) or pod.was_scheduled_after(unusable_since):
+                return False
+            return not only_tasks or (pod.ever_ran and pod.spec.restart_policy != "Always")
+
+        return has_pod_or_unknown(self._client, snapshot.node_name, is_protected)
+
+
+def can_pass_gate(snapshot: SlotSnapshot) -> bool:
+    """Return whether the claim's machine has booted and can accept pods, so that only the gate's writes remain."""
+    is_at_gate = _booting_claim(snapshot) is not None and snapshot.group is not None and not snapshot.unfinished_jobs()
+    return is_at_gate and _is_usable(snapshot)
+
+
+def _booting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
+    """Return the owning claim if it is booting, unless the Node is not this slot's machine."""
+    claim = snapshot.owning_claim
+    return claim if claim is not None and claim.phase is ClaimPhase.BOOTING and not snapshot.is_foreign_node else None
+
+
+def _is_usable(snapshot: SlotSnapshot) -> bool:
+    return snapshot.node is not None and snapshot.gate_blocker(snapshot.node) is None
