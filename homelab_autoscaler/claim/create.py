@@ -111,6 +111,7 @@ class ClaimRequest:
             or "" if there is none.
         delta: How many machines Cluster Autoscaler requests in the same call.
         requested_by: Replaces the source's `requested_by`.
+        waits_for_node: The successor is not created yet, because the Node cannot accept pods. The machine stays on.
     """
 
     source: ClaimSource
@@ -121,6 +122,7 @@ class ClaimRequest:
     handover_from: str | None = None
     delta: int | None = None
     requested_by: str | None = None
+    waits_for_node: bool = False
 
     def with_handover(self, claims: Iterable[NodeClaim]) -> ClaimRequest:
         """Return this request as a handover, if one of the slot's claims allows that."""

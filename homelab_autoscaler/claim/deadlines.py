@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 MAX_CORDON_WAIT: Final = timedelta(hours=24)
 """How long a cordon by a user or another controller can delay a claim's startup deadline or expiry."""
+MAX_RECOVERY_WAIT: Final = timedelta(hours=24)
+"""How long pods on an unusable Node can delay a power-off. They may never finish if the Node is broken."""
 
 
 def awaits_startup_retry(claim: NodeClaim) -> bool:

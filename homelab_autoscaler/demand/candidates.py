@@ -132,14 +132,14 @@ class Candidates:
             if reason := self._why_frozen(group):
                 return reason
         if claim.phase is not ClaimPhase.READY:
-            return self._why_not_starting(entry, claim, node)
+            return self._why_not_ready_soon(entry, claim, node)
         if observed_power(node) is not PowerState.ON:
             return _unavailable("is not responding")
         until = settled_at(self._view, claim, self._settings, self._now)
         self.recheck(until)
         return None if until is not None and self._now < until else _ALREADY_ON
 
-    def _why_not_starting(self, entry: Candidate, claim: NodeClaim, node: CoreNode | None) -> Rejection | None:
+    def _why_not_ready_soon(self, entry: Candidate, claim: NodeClaim, node: CoreNode | None) -> Rejection | None:
         """Return why a pending or booting claim is not expected to become ready soon, or None."""
         if source_of(claim).never_powers_on:
             return _unavailable("is waiting to be powered on manually")
@@ -148,7 +148,9 @@ class Candidates:
         if has_foreign_cordon(node) and observed_power(node) is PowerState.ON:
             return _unavailable("is cordoned")
         since = claim.status.power_requested_at or claim.metadata.creation_timestamp
-        if not claim.committed or since is None:
+        ready = node.condition("Ready")
+        may_be_running = claim.committed or (ready is not None and ready.status != "Unknown")
+        if not may_be_running or since is None:
             return None
         # Limit how long pods wait, because the claim may stay active for much longer if its machine is running.
         due_at = claim.spec.deadline_at or since + boot_window(claim, entry.slot, self._settings)

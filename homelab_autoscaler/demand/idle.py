@@ -17,6 +17,7 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.nodeclaim import StrayPod
 from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.deadlines import MAX_RECOVERY_WAIT, boot_window
 from homelab_autoscaler.claim.ranking import hourly_rate
 from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
@@ -155,15 +156,30 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
         return False
     if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):
         return False
-    if snapshot.gate_blocker(node) or is_force_requested(snapshot):
+    if is_force_requested(snapshot) or (snapshot.gate_blocker(node) and not _has_time_to_recover(snapshot, settings)):
         return False
     return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
+
+
+def _has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether the shutdown still waits for an unusable Node: for a day, or one boot window without a kubelet."""
+    claim, ready, now = snapshot.owning_claim, snapshot.node_ready_condition, snapshot.now
+    if claim is None or claim.status.shutdown_job_name:
+        return False
+    if now >= (claim.metadata.deletion_timestamp or now) + MAX_RECOVERY_WAIT:
+        return False
+    if snapshot.is_kubelet_running:
+        return True
+    down_since = ready.last_transition_time if ready else None
+    return down_since is not None and now < down_since + boot_window(claim, snapshot.slot, settings)
 
 
 def pod_successor(snapshot: SlotSnapshot, requester: str) -> ClaimRequest | None:
     """Return the claim for the pod that needs the machine, or None for "". That pod would otherwise wake it again."""
     timeout = snapshot.group.spec.max_node_provision_time if snapshot.group else None
-    return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester) if requester else None
+    # On an unusable Node, the claim would stay pending. It would never be released, and could power the machine on.
+    waits = snapshot.node is not None and snapshot.gate_blocker(snapshot.node) is not None
+    return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester, waits_for_node=waits) if requester else None
 
 
 def stored_need(claim: NodeClaim | None) -> str:

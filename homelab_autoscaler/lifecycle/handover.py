@@ -74,9 +74,11 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     return next(filter(None, requests), None)
 
 
-def successor_due_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
+def successor_due_at(snapshot: SlotSnapshot, request: ClaimRequest, settings: Settings) -> datetime | None:
     """Return when the successor may be created, or None if it waits for the node or for a user."""
     claim, last, now = snapshot.owning_claim, snapshot.slot.status.last_claim, snapshot.now
+    if request.waits_for_node:
+        return None
     if snapshot.power is PowerState.ON or (claim is not None and claim.active):
         return now
     if snapshot.is_kubelet_running:
@@ -90,6 +92,11 @@ def successor_due_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | N
 
 def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: datetime | None) -> str:
     """Return a message that states who requests the machine, and when it gets its next claim."""
+    if request.waits_for_node:
+        return (
+            f"pods still need the machine, so it stays on for up to a day, but {snapshot.unusable_reason}. Fix the "
+            f"node, or run `homelab-autoscaler keep-off {snapshot.slot.name}` to power the machine off"
+        )
     requested = f"{request.source.description} still requests the machine"
     if snapshot.power is PowerState.ON:
         return f"{requested}, so it stays on and gets a new claim"

@@ -87,7 +87,7 @@ def claim_if_requested(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
         return CONTINUE
     if hand_over(deps, snapshot):
         return stop_and_requeue(deps, snapshot)
-    due_at = handover.successor_due_at(snapshot, deps.settings)
+    due_at = handover.successor_due_at(snapshot, request, deps.settings)
     waiting = conditions.still_requested(handover.describe_successor(snapshot, request, due_at))
     return StepResult(due_at and max(due_at, deps.after_requeue_delay(snapshot.now)), (waiting,))
 
@@ -130,7 +130,7 @@ def due_request(inputs: IntentInput) -> ClaimRequest | None:
     if is_current and not _yields_to_schedule(snapshot, inputs.operator.schedules):
         return None  # The claim was extended, or it is the successor.
     request = handover.find_successor_request(inputs)
-    due_at = handover.successor_due_at(snapshot, inputs.settings)
+    due_at = handover.successor_due_at(snapshot, request, inputs.settings) if request else None
     if request is None or due_at is None or snapshot.now < due_at:
         return None
     if claim is not None and claim.active:

@@ -33,7 +33,7 @@ def still_requested(inputs: GuardInput) -> Blocked | None:
     request = find_successor_request(IntentInput(inputs.snapshot, inputs.settings, inputs.operator))
     if request is None:
         return None
-    due_at = successor_due_at(inputs.snapshot, inputs.settings)
+    due_at = successor_due_at(inputs.snapshot, request, inputs.settings)
     waiting = conditions.still_requested(describe_successor(inputs.snapshot, request, due_at))
     return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval))
 

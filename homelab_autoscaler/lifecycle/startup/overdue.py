@@ -14,28 +14,27 @@ See docs/design/decisions.md.
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase
-from homelab_autoscaler.claim.deadlines import boot_window
+from homelab_autoscaler.claim.deadlines import MAX_RECOVERY_WAIT, boot_window
 from homelab_autoscaler.lifecycle.shutdown.eviction import has_pod_or_unknown, is_node_empty, needs_eviction
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_api.core import Pod
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.settings import Settings
 
-_MAX_TASK_WAIT: Final = timedelta(hours=24)
-"""The limit for a task, which may never finish on a broken Node."""
-
 
 class OverdueStartups:
-    """Tracks since when the Node of each booting claim has been unusable, which Kubernetes does not record for taints.
+    """Tracks when the Node of each booting claim became unusable.
 
-    The times are kept in memory. After a restart they count from the first observation, which only delays a timeout.
+    A NoSchedule taint has no timestamp, so the times are kept in memory. After a restart they count from the first
+    observation, which only delays a timeout.
     """
 
     def __init__(self, client: Client, settings: Settings) -> None:
@@ -43,7 +42,7 @@ class OverdueStartups:
         self._unusable_since: dict[tuple[str, str], tuple[str, datetime]] = {}  # Slot key -> (claim UID, time)
 
     def observe(self, snapshot: SlotSnapshot) -> datetime | None:
-        """Record the Node's state. Return since when it has been unusable, or None if it is usable or not booting."""
+        """Record and return when the Node became unusable. None if the Node is usable or no claim is booting."""
         claim = _booting_claim(snapshot)
         if claim is None or _is_usable(snapshot):
             self._unusable_since.pop(snapshot.key, None)
@@ -55,25 +54,25 @@ class OverdueStartups:
         return since
 
     def is_postponed(self, snapshot: SlotSnapshot) -> bool:
-        """Return whether the claim's deadline and the timeout for a stuck startup do not apply now."""
+        """Return whether the claim's deadline and the timeout for a stuck startup are postponed."""
         return self.has_pods_to_protect(snapshot) or can_pass_gate(snapshot)
 
     def has_pods_to_protect(self, snapshot: SlotSnapshot) -> bool:
-        """Return whether a row of the table above applies. This lists the Node's pods on the API server."""
+        """Return whether a timeout is postponed for the Node's pods. This lists them on the API server."""
         claim, unusable_since = _booting_claim(snapshot), self.observe(snapshot)
         if claim is None or snapshot.node is None:
             return False
         if unusable_since is None:
             return not is_node_empty(self._client, snapshot.node_name)
         elapsed = snapshot.now - unusable_since
-        only_tasks = elapsed >= boot_window(claim, snapshot.slot, self._settings)
-        if only_tasks and (elapsed >= _MAX_TASK_WAIT or not snapshot.is_kubelet_running):
+        is_past_boot_window = elapsed >= boot_window(claim, snapshot.slot, self._settings)
+        if is_past_boot_window and (elapsed >= MAX_RECOVERY_WAIT or not snapshot.is_kubelet_running):
             return False
 
         def is_protected(pod: Pod) -> bool:
             if not needs_eviction(pod) or pod.was_scheduled_after(unusable_since):
                 return False
-            return not only_tasks or (pod.ever_ran and pod.spec.restart_policy != "Always")
+            return not is_past_boot_window or (pod.ever_ran and pod.spec.restart_policy != "Always")
 
         return has_pod_or_unknown(self._client, snapshot.node_name, is_protected)
 

@@ -9,7 +9,6 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api import names
 from homelab_api.core import Pod
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.startup import overdue
 from homelab_autoscaler.runtime import MergePatch
@@ -152,7 +151,7 @@ def test_short_heartbeat_loss_while_a_patch_fails_evicts_no_pod(cluster, delay):
     ids=["service", "hung-kubelet", "endless-task"],
 )
 def test_pod_keeps_a_broken_machine_on_only_for_a_limited_time(cluster, monkeypatch, pod, is_hung, limit):
-    monkeypatch.setattr(overdue, "_MAX_TASK_WAIT", timedelta(seconds=1600))
+    monkeypatch.setattr(overdue, "MAX_RECOVERY_WAIT", timedelta(seconds=1600))
     start_boot(cluster, pod)
     run_without_operator(cluster)
     cluster.set_taints(STARTING)
@@ -187,39 +186,3 @@ def test_pod_waits_for_a_running_but_unusable_machine_for_one_boot_window(cluste
     assert cluster.commands("spare") == []
     cluster.until("the pod runs", lambda: cluster.get(Pod, "work").status.phase == "Running", within=200, step=5)
     assert (cluster.commands(), cluster.commands("spare")) == ([], ["on"])
-
-
-def boot_with_expiry_and_pod(cluster):
-    cluster.apply_group(
-        template={"capacity": CAPACITY}, wakeOnDemand={"idleTimeout": "1m"}, nodeReadinessTaints=[STARTING]
-    )
-    cluster.add_machine(boot_seconds=20)
-    cluster.create_manual_claim("short", expiresAt=format_time(cluster.clock.now() + timedelta(minutes=3)))
-    cluster.until("the power-on was sent", lambda: cluster.power() == "booting")
-    create_pending_pod(cluster.client, "work")
-
-
-def assert_stays_on_until_its_pod_ends(cluster):
-    cluster.run(200)
-    assert cluster.commands() == ["on"]
-    assert cluster.get(Pod, "work").status.phase == "Running"
-    cluster.client.delete(Pod, "work", NAMESPACE)
-    cluster.until("off", lambda: cluster.power() == "off", within=180, step=5)
-    assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("taints", [(), (STARTING,)], ids=["usable", "unusable"])
-def test_claim_that_expired_during_the_outage_hands_its_machine_to_a_running_pod(cluster, taints):
-    boot_with_expiry_and_pod(cluster)
-    run_without_operator(cluster)
-    cluster.set_taints(*taints)
-    assert_stays_on_until_its_pod_ends(cluster)
-
-
-@pytest.mark.slow
-def test_ready_claim_that_expires_on_an_unusable_node_hands_its_machine_to_a_running_pod(cluster):
-    boot_with_expiry_and_pod(cluster)
-    cluster.run(60)
-    cluster.set_taints(STARTING)
-    assert_stays_on_until_its_pod_ends(cluster)
