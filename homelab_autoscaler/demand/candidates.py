@@ -149,8 +149,8 @@ class Candidates:
             return _unavailable("is cordoned")
         since = claim.status.power_requested_at or claim.metadata.creation_timestamp
         ready = node.condition("Ready")
-        may_be_running = claim.committed or (ready is not None and ready.status != "Unknown")
-        if not may_be_running or since is None:
+        has_started = claim.committed or (ready is not None and ready.status != "Unknown")
+        if not has_started or since is None:
             return None
         # Limit how long pods wait, because the claim may stay active for much longer if its machine is running.
         due_at = claim.spec.deadline_at or since + boot_window(claim, entry.slot, self._settings)

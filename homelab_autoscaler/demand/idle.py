@@ -149,7 +149,7 @@ def _describe(blocking_pods: Sequence[BlockingPod]) -> str:
 
 
 def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether a pod that needs the machine gets a new claim when the owning claim or a power cut ends."""
+    """Return whether a pod that needs the machine keeps it on when the owning claim or a power cut ends."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
     may_have_pods = snapshot.unclaimed_since_resume or (claim is not None and claim.active)
     if not may_have_pods or group is None or node is None:
@@ -163,21 +163,19 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
 
 def _has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the shutdown still waits for an unusable Node: for a day, or one boot window without a kubelet."""
-    claim, ready, now = snapshot.owning_claim, snapshot.node_ready_condition, snapshot.now
+    claim = snapshot.owning_claim
     if claim is None or claim.status.shutdown_job_name:
         return False
-    if now >= (claim.metadata.deletion_timestamp or now) + MAX_RECOVERY_WAIT:
+    released_at = claim.metadata.deletion_timestamp
+    if released_at is not None and snapshot.now >= released_at + MAX_RECOVERY_WAIT:
         return False
-    if snapshot.is_kubelet_running:
-        return True
-    down_since = ready.last_transition_time if ready else None
-    return down_since is not None and now < down_since + boot_window(claim, snapshot.slot, settings)
+    return snapshot.was_kubelet_running_within(boot_window(claim, snapshot.slot, settings))
 
 
 def pod_successor(snapshot: SlotSnapshot, requester: str) -> ClaimRequest | None:
     """Return the claim for the pod that needs the machine, or None for "". That pod would otherwise wake it again."""
     timeout = snapshot.group.spec.max_node_provision_time if snapshot.group else None
-    # On an unusable Node, the claim would stay pending. It would never be released, and could power the machine on.
+    # A claim stays pending on an unusable Node. A pending claim has no idle timeout, and would undo a user's shutdown.
     waits = snapshot.node is not None and snapshot.gate_blocker(snapshot.node) is not None
     return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester, waits_for_node=waits) if requester else None
 

@@ -94,8 +94,8 @@ def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: da
     """Return a message that states who requests the machine, and when it gets its next claim."""
     if request.waits_for_node:
         return (
-            f"pods still need the machine, so it stays on for up to a day, but {snapshot.unusable_reason}. Fix the "
-            f"node, or run `homelab-autoscaler keep-off {snapshot.slot.name}` to power the machine off"
+            f"pods still need the machine, but {snapshot.unusable_reason}. The power-off waits for at most a day. Fix "
+            f"the node, or run `homelab-autoscaler keep-off {snapshot.slot.name}` to evict the pods and keep it off"
         )
     requested = f"{request.source.description} still requests the machine"
     if snapshot.power is PowerState.ON:

@@ -26,7 +26,7 @@ from homelab_autoscaler.slot.reclaim_request import (
 )
 
 if TYPE_CHECKING:
-    from datetime import datetime
+    from datetime import datetime, timedelta
 
     from homelab_api.core import CoreNode, Job, NodeCondition
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -194,6 +194,11 @@ class SlotObjects:
             return True
         ready = self.node_ready_condition
         return ready is not None and ready.status == "False" and self.heartbeat is not Heartbeat.STOPPED
+
+    def was_kubelet_running_within(self, duration: timedelta) -> bool:
+        """Return whether the kubelet is running, or its Ready condition last changed less than `duration` ago."""
+        changed_at = self.node_ready_condition.last_transition_time if self.node_ready_condition else None
+        return self.is_kubelet_running or (changed_at is not None and self.now < changed_at + duration)
 
     @property
     def heartbeat_lost(self) -> bool | None:

@@ -35,7 +35,9 @@ def still_requested(inputs: GuardInput) -> Blocked | None:
         return None
     due_at = successor_due_at(inputs.snapshot, request, inputs.settings)
     waiting = conditions.still_requested(describe_successor(inputs.snapshot, request, due_at))
-    return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval))
+    # A successor aborts the drain. Without one, the drain's timeout would expire during the wait.
+    effect = Effect.CANCEL if request.waits_for_node else Effect.DELAY
+    return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval), effect)
 
 
 def kept_on(inputs: GuardInput) -> Blocked | None:

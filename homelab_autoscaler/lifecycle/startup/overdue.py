@@ -7,7 +7,9 @@ therefore start on a machine whose claim is still `booting`. Failing that claim 
 |---|---|
 | Is usable | while it has pods |
 | Became unusable after a pod was scheduled | for one boot window |
-| Became unusable after a task, such as a Job's pod, was scheduled | while that task and the kubelet run, up to a day |
+| Became unusable after a task, such as a Job's pod, was scheduled | while that task runs, for up to a day |
+
+The wait for a task also ends when the kubelet has been down for one boot window.
 
 See docs/design/decisions.md.
 """
@@ -64,15 +66,14 @@ class OverdueStartups:
             return False
         if unusable_since is None:
             return not is_node_empty(self._client, snapshot.node_name)
-        elapsed = snapshot.now - unusable_since
-        is_past_boot_window = elapsed >= boot_window(claim, snapshot.slot, self._settings)
-        if is_past_boot_window and (elapsed >= MAX_RECOVERY_WAIT or not snapshot.is_kubelet_running):
+        elapsed, window = snapshot.now - unusable_since, boot_window(claim, snapshot.slot, self._settings)
+        if elapsed >= MAX_RECOVERY_WAIT or (elapsed >= window and not snapshot.was_kubelet_running_within(window)):
             return False
 
         def is_protected(pod: Pod) -> bool:
             if not needs_eviction(pod) or pod.was_scheduled_after(unusable_since):
                 return False
-            return not is_past_boot_window or (pod.ever_ran and pod.spec.restart_policy != "Always")
+            return elapsed < window or (pod.ever_ran and pod.spec.restart_policy != "Always")
 
         return has_pod_or_unknown(self._client, snapshot.node_name, is_protected)
 

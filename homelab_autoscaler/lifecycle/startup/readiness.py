@@ -10,7 +10,7 @@ The gate does not time out in these cases:
 
 - The claim found its machine running.
 - `lifecycle/pause.py` has paused the claim's timers.
-- The Node already has pods. See `overdue.py`.
+- `overdue.py` postpones the timeout, because the Node already has pods.
 
 The gate is the last part of a startup, so its result uses the events of the state machine that end a startup:
 `JOB_COMPLETED` and `JOB_TIMEOUT`. This also applies if there is no Job.

@@ -4,6 +4,7 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE
+from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
@@ -61,6 +62,21 @@ def test_machine_is_handed_over_when_its_node_recovers(cluster, is_hung):
     cluster.set_taints()
     cluster.until("handed over", lambda: any(claim.wants_machine for claim in cluster.claims()), within=60)
     assert_stays_on_until_its_pod_ends(cluster)
+
+
+def test_wait_for_the_node_cancels_a_drain_that_has_begun(cluster):
+    boot_for_three_minutes(cluster)
+    cluster.run(100)
+    cluster.create_pod("helper", labels={"app": "rook-ceph-exporter"})
+    cluster.intercept_requests(RequestDenier([(RequestPattern("POST", ".*/helper/eviction"), RBAC_DENIAL)]).respond)
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    cluster.until("the drain has begun", lambda: cluster.node().spec.unschedulable)
+    cluster.run(5)
+    cluster.set_taints(STARTING)
+    cluster.create_pod("late")
+    cluster.run(60)
+    assert not cluster.node().spec.unschedulable
+    assert (cluster.get(Pod, "late").status.phase, cluster.commands()) == ("Running", ["on"])
 
 
 def test_machine_whose_node_does_not_recover_is_powered_off(cluster, monkeypatch):

@@ -121,12 +121,15 @@ def test_pod_on_a_node_that_was_never_usable_postpones_no_timeout(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("pod", "seconds"), [({}, 600), (TOLERANT_TASK, PAST_ALL_TIMEOUTS)], ids=["service", "task"])
-def test_taint_after_the_deadline_evicts_no_pod(cluster, pod, seconds):
+def test_taint_and_heartbeat_loss_after_the_deadline_evict_no_pod(cluster, pod, seconds):
     claim = start_boot(cluster, pod)
     run_without_operator(cluster)
     cluster.set_taints(STARTING)
     cluster.run(seconds)
     assert STARTING["key"] in cluster.refetch(claim).condition("NoDeadline").message
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(90)
+    cluster.set_behaviour("m", kubelet_hung=False)
     cluster.set_taints()
     assert_becomes_ready_with_its_pod(cluster, claim)
 
@@ -175,10 +178,13 @@ def test_new_pod_does_not_wait_for_an_overdue_unusable_machine(cluster):
 
 
 @pytest.mark.slow
-def test_pod_waits_for_a_running_but_unusable_machine_for_one_boot_window(cluster):
+@pytest.mark.parametrize("is_ready", [True, False])
+def test_pod_waits_for_a_running_but_unusable_machine_for_one_boot_window(cluster, is_ready):
     cluster.apply_group(template={"capacity": CAPACITY}, wakeOnDemand={}, nodeReadinessTaints=[STARTING])
     cluster.add_machine(on=True, boot_seconds=1, taints=(STARTING,))
     cluster.run(5)
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=is_ready))
+    cluster.run(15)
     cluster.create_manual_claim("mine")
     cluster.add_machine("spare", boot_seconds=20)
     create_pending_pod(cluster.client, "work")
