@@ -191,7 +191,8 @@ def test_failed_boot_of_machine_that_already_ran_pods_is_not_forced(cluster, unc
     claim = cluster.create_claim()
     cluster.until("power-on", lambda: job_commands(cluster) == ["on"], within=60)
     cluster.plane.server.faults.remove(fault)
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=700, step=10)
+    # The pod gives the Node a whole boot window to become usable.
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=800, step=10)
     assert_stays_on(cluster)
     unclaim("--force")
     wait_for_power_off(cluster)
