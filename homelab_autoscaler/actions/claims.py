@@ -266,8 +266,8 @@ def delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:
 def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome: Outcome, *, force: bool) -> None:
     subject, slot_name = f'nodeclaim "{released.name}"', released.slot_name
     if released.deleting:
-        outcome.messages.append(f"{subject} is already released; {slot_name} is shutting down")
-        outcome.summary = f"{slot_name} is already released and is shutting down"
+        outcome.messages.append(f"{subject} is already released; see `homelab-autoscaler explain {slot_name}`")
+        outcome.summary = f"{slot_name} is already released"
     else:
         ClaimFactory(actor.client, actor.clock, actor.settings).release(released, Reason.DELETED_BY_HAND)
         result = f"will be drained and powered off{power_off_caveat(slot) if slot else ''}"

@@ -16,6 +16,7 @@ from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.nodeclaim import StrayPod
+from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.deadlines import MAX_RECOVERY_WAIT, boot_window
 from homelab_autoscaler.claim.ranking import hourly_rate
@@ -151,8 +152,8 @@ def _describe(blocking_pods: Sequence[BlockingPod]) -> str:
 def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether a pod that needs the machine keeps it on when the owning claim or a power cut ends."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
-    may_have_pods = snapshot.unclaimed_since_resume or (claim is not None and claim.active)
-    if not may_have_pods or group is None or node is None:
+    may_hand_over = (claim is not None and claim.active) or _is_left_on_by_expiry(snapshot, settings)
+    if not (may_hand_over or snapshot.unclaimed_since_resume) or group is None or node is None:
         return False
     if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):
         return False
@@ -161,10 +162,29 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
 
 
+def _is_left_on_by_expiry(snapshot: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether the machine is running, and its last claim expired in the past day without becoming ready.
+
+    A claim without a finalizer completes as soon as it expires, so it cannot stay active until the handover.
+    """
+    last = snapshot.slot.status.last_claim
+    for claim in snapshot.claims:  # The slot's status may not show the last claim yet.
+        last = summarize_claim(claim, last) if needs_summary(claim, last) else last
+    if last is None or last.reason is not Reason.EXPIRED or last.reached_ready or last.finished_at is None:
+        return False
+    is_recent = abs(snapshot.now - last.finished_at) < MAX_RECOVERY_WAIT
+    owning = snapshot.owning_claim
+    attempts = owning.status.shutdown_attempts if owning else snapshot.shutdown_record.attempts
+    may_be_shutting_down = attempts > 0 or power_on.current_record(snapshot, settings).is_off
+    return is_recent and snapshot.is_kubelet_running and not may_be_shutting_down
+
+
 def _has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the shutdown still waits for an unusable Node: for a day, or one boot window without a kubelet."""
     claim = snapshot.owning_claim
-    if claim is None or claim.status.shutdown_job_name:
+    if claim is None or not claim.active:
+        return _is_left_on_by_expiry(snapshot, settings)
+    if claim.status.shutdown_job_name:
         return False
     released_at = claim.metadata.deletion_timestamp
     if released_at is not None and snapshot.now >= released_at + MAX_RECOVERY_WAIT:
