@@ -163,7 +163,7 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
 
 
 def _is_left_on_by_expiry(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether the machine is running, and its last claim expired in the past day without becoming ready.
+    """Return whether the last claim expired in the past day without becoming ready, and no shutdown has followed.
 
     A claim without a finalizer completes as soon as it expires, so it cannot stay active until the handover.
     """
@@ -176,14 +176,16 @@ def _is_left_on_by_expiry(snapshot: SlotSnapshot, settings: Settings) -> bool:
     owning = snapshot.owning_claim
     attempts = owning.status.shutdown_attempts if owning else snapshot.shutdown_record.attempts
     may_be_shutting_down = attempts > 0 or power_on.current_record(snapshot, settings).is_off
-    return is_recent and snapshot.is_kubelet_running and not may_be_shutting_down
+    return is_recent and not may_be_shutting_down
 
 
 def _has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the shutdown still waits for an unusable Node: for a day, or one boot window without a kubelet."""
     claim = snapshot.owning_claim
-    if claim is None or not claim.active:
-        return _is_left_on_by_expiry(snapshot, settings)
+    if not (claim and claim.active) and not _is_left_on_by_expiry(snapshot, settings):
+        return False
+    if claim is None:
+        return snapshot.is_kubelet_running  # Without a kubelet, an unclaimed machine gets no shutdown.
     if claim.status.shutdown_job_name:
         return False
     released_at = claim.metadata.deletion_timestamp

@@ -114,7 +114,7 @@ def _must_power_off(snapshot: SlotSnapshot, *, has_manual_request: bool) -> bool
         return snapshot.orphaned_shutdown is not None
     if demands_power_off(claim):
         return True
-    if claim.active:
+    if claim.active or claim.status.reason is Reason.SUPERSEDED:
         return False
     if snapshot.is_kubelet_running:
         return _is_failed_boot(snapshot, claim)
@@ -124,7 +124,7 @@ def _must_power_off(snapshot: SlotSnapshot, *, has_manual_request: bool) -> bool
 
 def _is_failed_boot(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the finished claim's machine never came up properly. A power cycle is the retry for that."""
-    if claim.status.ready_at is not None or claim.status.reason is Reason.SUPERSEDED:
+    if claim.status.ready_at is not None:
         return False
     ready, failed_at = snapshot.node_ready_condition, claim.status.finished_at
     changed_at = ready.last_transition_time if ready else None

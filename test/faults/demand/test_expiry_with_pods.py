@@ -52,6 +52,15 @@ def claim_running_machine(cluster):
     assert not cluster.refetch(claim).committed
 
 
+def supersede_ready_claim(cluster):
+    add_pool(cluster)
+    first = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("work")
+    cluster.create_manual_claim("short", expiresAt=format_time(cluster.clock.now() + timedelta(minutes=1)))
+    cluster.run(30)
+    assert (cluster.reason(first), cluster.refetch(first).committed) == ("Superseded", True)
+
+
 def assert_stays_on_until_its_pod_ends(cluster, commands=("on",)):
     cluster.run(120)
     assert cluster.commands() == list(commands)
@@ -131,13 +140,32 @@ def test_claim_that_expires_without_a_finalizer_evicts_no_pod(cluster, fault):
 
 
 def test_short_claim_that_supersedes_a_ready_claim_evicts_no_pod(cluster):
-    add_pool(cluster)
-    first = cluster.claim_and_wait_until_ready()
-    cluster.create_pod("work")
-    cluster.create_manual_claim("short", expiresAt=format_time(cluster.clock.now() + timedelta(minutes=1)))
-    cluster.run(30)
-    assert (cluster.reason(first), cluster.refetch(first).committed) == ("Superseded", True)
+    supersede_ready_claim(cluster)
     assert_stays_on_until_its_pod_ends(cluster)
+
+
+@pytest.mark.parametrize(("claim_machine", "commands"), [(claim_running_machine, ()), (supersede_ready_claim, ("on",))])
+def test_brief_heartbeat_loss_after_the_expiry_evicts_no_pod(cluster, claim_machine, commands):
+    claim_machine(cluster)
+    cluster.set_taints(STARTING)
+    cluster.run(100)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(150)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.set_taints()
+    assert_stays_on_until_its_pod_ends(cluster, commands)
+
+
+def test_machine_that_stays_hung_after_the_expiry_is_powered_off(cluster):
+    supersede_ready_claim(cluster)
+    create_pending_pod(cluster.client, "tolerant", tolerations=[{"operator": "Exists", "effect": "NoExecute"}])
+    cluster.run(5)
+    cluster.set_taints(STARTING)
+    cluster.run(100)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(600)
+    assert cluster.commands() == ["on"]
+    cluster.until("off", lambda: cluster.power() == "off", within=400, step=10)
 
 
 def test_user_can_power_off_a_machine_that_waits_for_its_node_without_a_claim(cluster):
