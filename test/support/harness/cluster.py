@@ -6,6 +6,7 @@ Each scenario gets its own namespace.
 from __future__ import annotations
 
 import itertools
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self
@@ -126,11 +127,15 @@ class HarnessCluster:
         structlog.configure(processors=[structlog.contextvars.merge_contextvars, self._check_log_line])
         self._cluster.start()
         self.kubeconfig = str(self._cluster.write_kubeconfig(self._folder / "kubeconfig"))
-        self.client = Client(load_config(self.kubeconfig), SystemClock())
-        for path in sorted(CRDS.glob("*.yaml")):
-            for body in yaml.load_all(path.read_text(encoding="utf-8"), yaml.CSafeLoader):
-                self.client.create_json(CustomResourceDefinition, body, None)
-        self._start_recording()
+        # On a busy machine, kube-apiserver takes longer than the default timeout to create the largest CRD.
+        self.client = Client(load_config(self.kubeconfig), SystemClock(), timeout=60.0)
+        with ExitStack() as on_failure:
+            on_failure.push(self)  # Otherwise a real API server would keep running.
+            for path in sorted(CRDS.glob("*.yaml")):
+                for body in yaml.load_all(path.read_text(encoding="utf-8"), yaml.CSafeLoader):
+                    self.client.create_json(CustomResourceDefinition, body, None)
+            self._start_recording()
+            on_failure.pop_all()
         return self
 
     def _check_log_line(self, _logger: object, _method: str, event: structlog.types.EventDict) -> NoReturn:
