@@ -3,6 +3,8 @@
 Give each object a name that no other test uses.
 """
 
+import contextlib
+
 import pytest
 from installed.secured import SecuredCluster
 
@@ -10,6 +12,17 @@ from installed.secured import SecuredCluster
 def pytest_collection_modifyitems(items):
     """Run the tests that need the operator last, so that it starts only once."""
     items.sort(key=lambda item: bool(item.get_closest_marker("security")) and "operator" in item.fixturenames)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    """Add the operator's last errors to the report of a failure. In CI, its log file is not kept."""
+    report = yield
+    if report.failed and (cluster := item.funcargs.get("cluster")):
+        with contextlib.suppress(FileNotFoundError):  # The operator has not been started.
+            errors = [line for line in cluster.log().splitlines() if '"level": "error"' in line]
+            report.sections.append(("Last errors of the operator", "\n".join(errors[-3:])))
+    return report
 
 
 @pytest.fixture(scope="session")
