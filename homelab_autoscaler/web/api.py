@@ -8,15 +8,14 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, fields
 from datetime import datetime
-from functools import cache
 from typing import Annotated, Any, Final, Literal, NamedTuple
 
-from pydantic import Field, TypeAdapter
+from pydantic import Field
 from pydantic.json_schema import GenerateJsonSchema
 
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.views.base import JsonView
+from homelab_autoscaler.views.base import JsonView, type_adapter
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.models import Counts, MachineDetail, PoolReport
@@ -97,20 +96,15 @@ class Error(JsonView):
 def encode(view: JsonView) -> bytes:
     """Serialize a response as JSON."""
     view_type: type = type(view)
-    return _adapter(view_type).dump_json(view, by_alias=True)
+    return type_adapter(view_type).dump_json(view, by_alias=True)
 
 
 def schema() -> dict[str, Any]:
     """Return the JSON Schema of all responses. Each response type is defined under `$defs`."""
-    definitions = _adapter(Summary | Pool | Machine).json_schema(
+    definitions = type_adapter(Summary | Pool | Machine).json_schema(
         mode="serialization", schema_generator=SchemaWithoutTitles
     )
     return {"$schema": SchemaWithoutTitles.schema_dialect, "title": "Homelab Autoscaler, /api/v1", **definitions}
-
-
-@cache
-def _adapter(document_type: Any) -> TypeAdapter[Any]:
-    return TypeAdapter(document_type)
 
 
 class SchemaWithoutTitles(GenerateJsonSchema):

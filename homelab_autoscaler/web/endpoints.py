@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pydantic import TypeAdapter
 
+from homelab_autoscaler.views.base import type_adapter
 from homelab_autoscaler.web.api import Error, JsonApi, Machine, Pool, SchemaWithoutTitles, Summary, schema
 from homelab_autoscaler.web.controls.json_api import ActionPreview, ActionResult
 from homelab_autoscaler.web.controls.table import CONTROLS
@@ -99,7 +100,7 @@ def openapi() -> dict[str, Any]:
     modes |= {operation.response: "serialization" for operation in operations if operation.response}
     modes |= {operation.body: "validation" for operation in operations if operation.body}
     _, definitions = TypeAdapter.json_schemas(
-        [(type_, mode, TypeAdapter(type_)) for type_, mode in modes.items()],
+        [(type_, mode, type_adapter(type_)) for type_, mode in modes.items()],
         ref_template=_SCHEMAS + "{model}",
         schema_generator=SchemaWithoutTitles,
     )

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
+from homelab_autoscaler.views.base import pause_garbage_collection
 from homelab_autoscaler.web.urls import API, DASHBOARD, STATIC
 
 if TYPE_CHECKING:
@@ -55,7 +56,8 @@ class WebUI:
     def _load_handlers(self) -> Handlers:
         with self._lock:
             if self._handlers is None:
-                from homelab_autoscaler.web.handlers import Handlers
+                with pause_garbage_collection():  # On import, pydantic reads the docstrings of the request bodies.
+                    from homelab_autoscaler.web.handlers import Handlers
 
                 self._handlers = Handlers(self._source, self._flags)
             return self._handlers

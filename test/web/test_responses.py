@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import sys
 import threading
 from pathlib import Path
 from urllib.error import HTTPError
@@ -87,6 +88,31 @@ def test_json_matches_its_schema_and_the_status_command(origin, homelab):
         with pytest.raises(HTTPError, match="404") as error:
             read_url(f"{origin}/{path}")
         error.value.close()
+
+
+CLI_THAT_REJECTS_UNSAFE_PARSING = """
+import gc, sys, threading
+from homelab_autoscaler.cli.__main__ import main
+
+def check(event, arguments):
+    if event == "compile" and threading.current_thread() is not threading.main_thread():
+        source, filename = arguments  # The filename is "<unknown>" for ast.parse.
+        assert not (filename == "<unknown>" and b"class " in source and gc.isenabled())
+
+sys.addaudithook(check)
+main()
+"""
+
+
+@pytest.mark.slow
+def test_first_requests_parse_classes_only_while_garbage_collection_is_paused(homelab, tmp_path):
+    """Otherwise a request occasionally fails on older Python versions. See `pause_garbage_collection`."""
+    command = [sys.executable, "-c", CLI_THAT_REJECTS_UNSAFE_PARSING, "dashboard"]
+    with ChildProcesses(tmp_path) as children:
+        dashboard = children.start_command("dashboard", [*command, f"--kubeconfig={homelab.plane.kubeconfig}"])
+        origin = wait_for_origin(homelab, children, dashboard)
+        for path in ("summary", "schema", "openapi.json"):
+            assert read_url(f"{origin}/api/v1/{path}")
 
 
 def test_documented_homepage_snippet_finds_its_values(origin):
