@@ -8,6 +8,7 @@ with its controllers and RBAC. Its scheduler and host node are disabled, because
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 import sys
@@ -46,7 +47,9 @@ def run_suite(suite_dir: Path, url: str, token: str, extra_args: list[str]) -> i
     ]
     if kubectl and "--kubectl" not in extra_args:
         command += ["--kubectl", kubectl]
-    return subprocess.run(command, cwd=suite_dir, check=False).returncode
+    # The suite verifies no certificate, but would spend most of its time loading the system's CAs for each connection.
+    environment = {**os.environ, "SSL_CERT_FILE": os.devnull}
+    return subprocess.run(command, cwd=suite_dir, env=environment, check=False).returncode
 
 
 if __name__ == "__main__":
