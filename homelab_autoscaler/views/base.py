@@ -30,7 +30,7 @@ def to_json(view: JsonView | None) -> Any:
 
 @cache
 def type_adapter(annotation: Any) -> TypeAdapter[Any]:
-    """Return pydantic's adapter for a type. Use this instead of `TypeAdapter` for views, because it is thread-safe."""
+    """Return pydantic's adapter for a type. For a view, calling `TypeAdapter` directly is not thread-safe."""
     with pause_garbage_collection():
         return TypeAdapter(annotation)
 

@@ -56,7 +56,7 @@ class WebUI:
     def _load_handlers(self) -> Handlers:
         with self._lock:
             if self._handlers is None:
-                with pause_garbage_collection():  # On import, pydantic reads the docstrings of the request bodies.
+                with pause_garbage_collection():  # On import, pydantic reads the docstrings in `controls.bodies`.
                     from homelab_autoscaler.web.handlers import Handlers
 
                 self._handlers = Handlers(self._source, self._flags)

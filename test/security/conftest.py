@@ -16,7 +16,7 @@ def pytest_collection_modifyitems(items):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item):
-    """Add the operator's last errors to the report of a failure. In CI, its log file is not kept."""
+    """Add the operator's last errors to the report of a failure, because CI keeps no log files."""
     report = yield
     if report.failed and (cluster := item.funcargs.get("cluster")):
         with contextlib.suppress(FileNotFoundError):  # The operator has not been started.
