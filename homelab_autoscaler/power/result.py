@@ -31,6 +31,7 @@ class ExitCode(IntEnum):
     REJECTED = 13
     UNCONFIRMED = 14
     UNREACHABLE = 15
+    INHIBITED = 16
 
 
 NOTHING_SENT_CODES: Final = frozenset(ExitCode) - {ExitCode.DONE, ExitCode.UNCONFIRMED}
@@ -43,6 +44,7 @@ _LABELS: Final[dict[int, str]] = {
     ExitCode.REJECTED: "rejected",
     ExitCode.UNCONFIRMED: "not confirmed",
     ExitCode.UNREACHABLE: "no response",
+    ExitCode.INHIBITED: "inhibited",
 }
 
 
