@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1.power import SlotPower
 
 
 class SettingsCondition(NamedTuple):
@@ -47,6 +48,7 @@ class DriverCapabilities:
         relay_if: Set with `relay` if the device is a relay only with certain settings. See `is_relay`.
         secret_keys: The keys that the driver reads from the Secret in `secretName`, which `init` asks for. Each inner
             tuple is one way to log in.
+        stop_delay: Returns the longest time in seconds for which the device may postpone a stop, given its settings.
     """
 
     devices: Callable[[JsonObject], list[device_identity.Device]]
@@ -58,8 +60,19 @@ class DriverCapabilities:
     relay: bool = False
     relay_if: SettingsCondition | None = None
     secret_keys: tuple[tuple[str, ...], ...] = (("username", "password"),)
+    stop_delay: Callable[[JsonObject], int] = lambda _: 0
 
 
+PROXMOX_MAX_SHUTDOWN_SECONDS: Final = 365 * 24 * 3600
+"""When Proxmox forces an HA resource off without `hardAfterSeconds`. The settings do not show if a guest is one."""
+_PROXMOX_HA_LATENCY: Final = 300
+"""Seconds allowed for the HA manager to begin a shutdown, and to stop the guest after its timeout."""
+_BMC_SOFT_OFF_TIMEOUT: Final = 45 * 60
+"""OpenBMC's default wait before it removes power. See softoff in https://github.com/openbmc/phosphor-host-ipmid."""
+_MAX_PDU_OFF_DELAY: Final = 7200
+"""The longest off delay of an APC outlet. A custom `offValue` may select it. The other profiles switch immediately."""
+MQTT_MESSAGE_EXPIRY: Final = 3
+"""Seconds for which the broker may keep a message for a disconnected plug. A late command could cause harm."""
 HOME_ASSISTANT_ACTIONS: Final = {"button": "press", "input_button": "press", "script": "turn_on"}
 """The domains of Home Assistant entities that have no power state, and the service that triggers each of them."""
 PLUG_IS_BUTTON: Final = SettingsCondition(
@@ -83,10 +96,20 @@ DRIVERS: Final = {
         secret_keys=(("ssh-privatekey",),),
     ),
     "ipmi": DriverCapabilities(
-        devices=device_identity.ipmi, powers_on=True, powers_off=True, probe_rank=2, two_way=True
+        devices=device_identity.ipmi,
+        powers_on=True,
+        powers_off=True,
+        probe_rank=2,
+        two_way=True,
+        stop_delay=lambda _: _BMC_SOFT_OFF_TIMEOUT,
     ),
     "redfish": DriverCapabilities(
-        devices=device_identity.redfish, powers_on=True, powers_off=True, probe_rank=1, two_way=True
+        devices=device_identity.redfish,
+        powers_on=True,
+        powers_off=True,
+        probe_rank=1,
+        two_way=True,
+        stop_delay=lambda _: _BMC_SOFT_OFF_TIMEOUT,
     ),
     "amt": DriverCapabilities(devices=device_identity.amt, powers_on=True, powers_off=True, probe_rank=2, two_way=True),
     "plug": DriverCapabilities(
@@ -104,7 +127,14 @@ DRIVERS: Final = {
         ),
         secret_keys=(("password",),),
     ),
-    "mqtt": DriverCapabilities(devices=device_identity.mqtt, powers_on=True, powers_off=True, probe_rank=5, relay=True),
+    "mqtt": DriverCapabilities(
+        devices=device_identity.mqtt,
+        powers_on=True,
+        powers_off=True,
+        probe_rank=5,
+        relay=True,
+        stop_delay=lambda _: MQTT_MESSAGE_EXPIRY,
+    ),
     "proxmox": DriverCapabilities(
         devices=device_identity.proxmox,
         powers_on=True,
@@ -112,6 +142,9 @@ DRIVERS: Final = {
         probe_rank=3,
         two_way=True,
         secret_keys=(("tokenId", "token"),),
+        stop_delay=lambda settings: (
+            (settings.get("hardAfterSeconds") or PROXMOX_MAX_SHUTDOWN_SECONDS) + _PROXMOX_HA_LATENCY
+        ),
     ),
     "talos": DriverCapabilities(
         devices=device_identity.talos,
@@ -127,6 +160,7 @@ DRIVERS: Final = {
         probe_rank=6,
         relay=True,
         secret_keys=(("community",), ("username", "authPassword", "privPassword")),
+        stop_delay=lambda settings: _MAX_PDU_OFF_DELAY if settings.get("profile") == "custom" else 0,
     ),
     "http": DriverCapabilities(
         devices=device_identity.http,
@@ -165,6 +199,16 @@ def is_relay(name: str, settings: JsonObject) -> bool:
 def reports_state(name: str, settings: JsonObject) -> bool:
     """Return whether a probe can read the power state from the driver with these settings."""
     return name in PROBE_DRIVERS and DRIVERS[name].probe_if(settings)
+
+
+def delayed_stop_seconds(power: SlotPower | None) -> int:
+    """Return for how many seconds after the end of a shutdown Job a device may still stop the machine, or 0.
+
+    This applies only to a Job that may have sent a command. It cannot include a delay in a user's own command,
+    or one that was configured on the device. See "Delayed stops" in docs/design/power-drivers.md.
+    """
+    drivers = power.model_copy(update={"startup": None}).drivers() if power else ()
+    return max((DRIVERS[name].stop_delay(settings) for _, name, settings in drivers), default=0)
 
 
 def has_relay_cel(parent: str, name: str) -> str:

@@ -19,6 +19,7 @@ from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
+from homelab_api.driver_catalog import MQTT_MESSAGE_EXPIRY
 from homelab_autoscaler.power.driver import (
     BusyError,
     CommandRejectedError,
@@ -39,8 +40,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.power.driver import DriverContext
 
 _PORTS: Final = {"mqtt": 1883, "mqtts": 8883}
-_MESSAGE_EXPIRY: Final = 3
-"""Seconds for which the broker may keep a message for a disconnected plug. A late command could cause harm."""
 _MAX_PACKET_BYTES: Final = 64 * 1024
 """A broker can ignore this, and paho has no limit of its own. The Job's watchdog then bounds the memory."""
 _KEEPALIVE: Final = 30
@@ -166,7 +165,7 @@ class BrokerClient:
             CommandRejectedError: The broker rejected the message.
         """
         properties = Properties(PacketTypes.PUBLISH)  # type: ignore[no-untyped-call]
-        properties.MessageExpiryInterval = _MESSAGE_EXPIRY
+        properties.MessageExpiryInterval = MQTT_MESSAGE_EXPIRY
         self._context.raise_if_stopped()
         self._context.transcript.sent("PUBLISH", topic, data=decode_body(payload.encode()))
         message_id = self._client.publish(topic, payload, qos=1, properties=properties).mid

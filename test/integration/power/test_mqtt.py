@@ -98,7 +98,7 @@ def test_offline_plug_gets_no_command(runner, plug):
 
 
 def test_command_does_not_run_when_a_disconnected_plug_returns(plug, open_driver, monkeypatch):
-    monkeypatch.setattr(mqtt_client, "_MESSAGE_EXPIRY", 1)
+    monkeypatch.setattr(mqtt_client, "MQTT_MESSAGE_EXPIRY", 1)
     plug.unplug()
     open_driver(plug).power_off()
     threading.Event().wait(2.1)  # mosquitto counts whole seconds.

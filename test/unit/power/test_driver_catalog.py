@@ -5,7 +5,14 @@ import pkgutil
 import pytest
 from pydantic.alias_generators import to_snake
 
-from homelab_api.driver_catalog import DRIVERS, PROBE_DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, TWO_WAY_DRIVERS
+from homelab_api.driver_catalog import (
+    DRIVERS,
+    PROBE_DRIVERS,
+    SHUTDOWN_DRIVERS,
+    STARTUP_DRIVERS,
+    TWO_WAY_DRIVERS,
+    delayed_stop_seconds,
+)
 from homelab_api.drivers import GracefulShutdownSettings, Relay
 from homelab_api.schema import SchemaFrom
 from homelab_api.v2alpha1.power import PowerOff, PowerOn, PowerStep, SlotPower
@@ -65,3 +72,21 @@ def test_every_secret_in_the_settings_is_mounted(name):
     fields = driver_class(name).model.model_fields.values()
     settings = {field.alias: "example" for field in fields if "secret" in field.alias.lower()}
     assert dict(DriverStep(name, settings).secrets()) == settings, "end the field's name with secret_name"
+
+
+@pytest.mark.parametrize(
+    ("power", "seconds"),
+    [
+        (None, 0),
+        ({"ipmi": {}}, 2700),
+        ({"amt": {"hardAfterSeconds": 900}}, 0),  # The Job itself forces power off.
+        ({"proxmox": {"hardAfterSeconds": 900}}, 1200),
+        ({"shutdown": {"proxmox": {}}}, 365 * 24 * 3600 + 300),
+        ({"startup": {"proxmox": {}}, "shutdown": {"ssh": {}}}, 0),
+        ({"shutdown": {"sequence": [{"proxmox": {"hardAfterSeconds": 60}}, {"mqtt": {}}]}}, 360),
+        ({"shutdown": {"sequence": [{"talos": {}}, {"snmp": {"profile": "apc"}}]}}, 0),
+        ({"shutdown": {"sequence": [{"ssh": {}}, {"snmp": {"profile": "custom"}}]}}, 7200),
+    ],
+)
+def test_delayed_stop_is_the_longest_delay_of_the_shutdown_devices(power, seconds):
+    assert delayed_stop_seconds(power and SlotPower.model_validate(power)) == seconds
