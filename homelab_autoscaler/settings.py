@@ -201,6 +201,11 @@ class Settings(BaseModel):
     """Maximum entries in a slot's `status.recentActivations`."""
 
     @property
+    def take_back_wait(self) -> float:
+        """Seconds that a Node must stay Ready after a possible power-off before it gets pods. 600 by default."""
+        return max(2 * self.lock_timeout, self.power_off_wait)
+
+    @property
     def boot_budget(self) -> float:
         """The minimum boot window in seconds, which is the sum of all waits in a startup. 730 by default."""
         return (

@@ -68,7 +68,7 @@ PROXMOX_MAX_SHUTDOWN_SECONDS: Final = 365 * 24 * 3600
 _PROXMOX_HA_LATENCY: Final = 300
 """Seconds allowed for the HA manager to begin a shutdown, and to stop the guest after its timeout."""
 _BMC_SOFT_OFF_TIMEOUT: Final = 45 * 60
-"""OpenBMC's default wait before it removes power. See softoff in https://github.com/openbmc/phosphor-host-ipmid."""
+"""OpenBMC's wait before it forces a POWER host off. See softoff in https://github.com/openbmc/phosphor-host-ipmid."""
 _MAX_PDU_OFF_DELAY: Final = 7200
 """The longest off delay of an APC outlet. A custom `offValue` may select it. The other profiles switch immediately."""
 MQTT_MESSAGE_EXPIRY: Final = 3
@@ -96,20 +96,10 @@ DRIVERS: Final = {
         secret_keys=(("ssh-privatekey",),),
     ),
     "ipmi": DriverCapabilities(
-        devices=device_identity.ipmi,
-        powers_on=True,
-        powers_off=True,
-        probe_rank=2,
-        two_way=True,
-        stop_delay=lambda _: _BMC_SOFT_OFF_TIMEOUT,
+        devices=device_identity.ipmi, powers_on=True, powers_off=True, probe_rank=2, two_way=True
     ),
     "redfish": DriverCapabilities(
-        devices=device_identity.redfish,
-        powers_on=True,
-        powers_off=True,
-        probe_rank=1,
-        two_way=True,
-        stop_delay=lambda _: _BMC_SOFT_OFF_TIMEOUT,
+        devices=device_identity.redfish, powers_on=True, powers_off=True, probe_rank=1, two_way=True
     ),
     "amt": DriverCapabilities(devices=device_identity.amt, powers_on=True, powers_off=True, probe_rank=2, two_way=True),
     "plug": DriverCapabilities(
@@ -201,14 +191,15 @@ def reports_state(name: str, settings: JsonObject) -> bool:
     return name in PROBE_DRIVERS and DRIVERS[name].probe_if(settings)
 
 
-def delayed_stop_seconds(power: SlotPower | None) -> int:
+def delayed_stop_seconds(power: SlotPower | None, architecture: str = "") -> int:
     """Return for how many seconds after the end of a shutdown Job a device may still stop the machine, or 0.
 
     This applies only to a Job that may have sent a command. It cannot include a delay in a user's own command,
     or one that was configured on the device. See "Delayed stops" in docs/design/power-drivers.md.
     """
     drivers = power.model_copy(update={"startup": None}).drivers() if power else ()
-    return max((DRIVERS[name].stop_delay(settings) for _, name, settings in drivers), default=0)
+    bmc_delay = _BMC_SOFT_OFF_TIMEOUT if architecture == "ppc64le" else 0
+    return max([bmc_delay, *(DRIVERS[name].stop_delay(settings) for _, name, settings in drivers)])
 
 
 def has_relay_cel(parent: str, name: str) -> str:

@@ -27,7 +27,7 @@ from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnav
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, awaits_power_test, source_of
-from homelab_autoscaler.claim.transitions import can_hand_over_to_user
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, get_or_none
 from homelab_autoscaler.slot.keep_off import find_keep_off
@@ -84,8 +84,8 @@ def _check_claimable(actor: Actor, slot: Node, *, force: bool) -> None:
     _check_not_reclaimed(client, slot)
     if rejection := why_claim_rejected(slot, find_pool(client, slot)):
         raise ActionError(rejection)
-    active = (entry for entry in list_claims_for_slots(client, slot.namespace, {slot.name}) if entry.active)
-    if not all(map(can_hand_over_to_user, active)) and find_manual_claim(client, slot) is None:
+    takeover = Takeover(slot, list_claims_for_slots(client, slot.namespace, {slot.name}))
+    if takeover.claim_blocking_users and find_manual_claim(client, slot) is None:
         raise ActionError(f"cannot claim {slot.name}: it is kept off, but is not off yet. Try again when it is off.")
 
 
@@ -140,7 +140,7 @@ def create_claim(
     factory = ClaimFactory(client, actor.clock, actor.settings)
     try:
         claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-        created = factory.create(slot, request.with_handover(claims), read_at=None)
+        created = factory.create(slot, request.with_handover(find_slot(client, slot) or slot, claims), read_at=None)
     except SlotUnavailableError as error:
         raise ActionError(str(error)) from error
     if created.spec.expires_at != expires_at:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
-from homelab_autoscaler.claim.transitions import can_hand_over
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusable_reason
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.keep_off import find_keep_off
@@ -145,10 +145,9 @@ def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
 
 def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
     """Return whether a new claim may take over the machine, which is booting or can accept pods."""
-    active = [claim for claim in inputs.claims if claim.active]
-    is_offered = (
-        all(map(can_hand_over, active)) if active else unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims)
-    )
+    is_offered = Takeover(inputs.slot, inputs.claims).allows()
+    if not any(claim.active for claim in inputs.claims):
+        is_offered = is_offered or bool(unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims))
     if inputs.group is None or not is_offered:
         return False
     taints = inputs.group.spec.node_readiness_taints
@@ -157,7 +156,7 @@ def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
 
 def _has_reusable_startup(inputs: AvailabilityInput) -> bool:
     """Return whether the machine is booting for a claim that any source may replace, and will then accept pods."""
-    is_booting = any(claim.is_starting_up and can_hand_over(claim) for claim in inputs.claims)
+    is_booting = any(claim.is_starting_up for claim in inputs.claims) and Takeover(inputs.slot, inputs.claims).allows()
     return is_booting and not (inputs.node and has_foreign_cordon(inputs.node))
 
 

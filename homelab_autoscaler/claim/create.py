@@ -42,8 +42,7 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.duplicates import is_predecessor, which_is_newer
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import claim_labels, claim_name, next_claim_name
-from homelab_autoscaler.claim.sources import MANUAL
-from homelab_autoscaler.claim.transitions import can_hand_over, can_hand_over_to_user
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
@@ -124,10 +123,11 @@ class ClaimRequest:
     requested_by: str | None = None
     waits_for_node: bool = False
 
-    def with_handover(self, claims: Iterable[NodeClaim]) -> ClaimRequest:
-        """Return this request as a handover, if one of the slot's claims allows that."""
-        predecessor = next(filter(can_hand_over_to_user if self.source is MANUAL else can_hand_over, claims), None)
-        return replace(self, handover_from=predecessor.uid) if predecessor else self
+    def with_handover(self, slot: Node, claims: Sequence[NodeClaim]) -> ClaimRequest:
+        """Return this request as a handover, if its source may take the slot's machine over."""
+        takeover = Takeover(slot, claims)
+        predecessor_uid = takeover.claim.uid if takeover.claim and takeover.claim.active else ""
+        return replace(self, handover_from=predecessor_uid) if takeover.allows(self.source) else self
 
 
 class ClaimFactory:

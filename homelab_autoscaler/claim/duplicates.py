@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Literal
 
-from homelab_autoscaler.claim.transitions import demands_power_off
+from homelab_autoscaler.claim.sources import MANUAL, source_of
+from homelab_autoscaler.claim.transitions import is_deleted_by_user
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
 
 
 def is_predecessor(other: NodeClaim, ours: NodeClaim) -> bool:
-    """Return whether `ours` was created to replace `other`, and no user or kill switch has deleted `other` since."""
-    return ours.predecessor_uid == other.uid and not demands_power_off(other)
+    """Return whether `ours` was created to replace `other`. Only a user may replace a claim that a user deleted."""
+    return ours.predecessor_uid == other.uid and (source_of(ours) is MANUAL or not is_deleted_by_user(other))
 
 
 def which_is_newer(ours: NodeClaim, other: NodeClaim) -> Literal["ours", "other"]:

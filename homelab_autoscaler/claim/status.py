@@ -256,7 +256,7 @@ class ClaimStatusWriter:
         )
 
     def revert_shutdown_attempt(self, claim: NodeClaim, job_name: str) -> None:
-        """Undo a recorded shutdown attempt whose Job was deleted while it was still suspended."""
+        """Undo a recorded shutdown attempt whose Job was inhibited, or was deleted while it was suspended."""
         current = reread(self._client, claim)
         if current is None or current.status.shutdown_job_name != job_name:
             return

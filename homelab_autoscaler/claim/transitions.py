@@ -9,10 +9,9 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
-from homelab_autoscaler.claim.sources import awaits_power_test, source_of
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import Group, NodeClaim
+    from homelab_api.v2alpha1 import NodeClaim
 
 STARTUP_FAILURES: Final = frozenset(
     {
@@ -42,8 +41,6 @@ RELEASE_REASONS: Final = frozenset(
     }
 )
 """The reasons with which a source can release a claim. See `ClaimFactory.release`."""
-POWER_OFF_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.KILL_SWITCH, Reason.KEPT_OFF})
-"""The release reasons that mean "power this machine off". All others only mean that it is no longer needed."""
 _SCALE_DOWN_REASONS: Final = {
     Call.DELETE_NODES: Reason.NODE_DELETED,
     Call.DECREASE_TARGET_SIZE: Reason.CANCELLED_BY_DECREASE,
@@ -105,26 +102,6 @@ def end_reason(claim: NodeClaim) -> Reason:
     return _SCALE_DOWN_REASONS.get(claim.spec.request.call, Reason.DELETED_BY_HAND)
 
 
-def demands_power_off(claim: NodeClaim) -> bool:
-    """Return whether the claim was deleted for one of the `POWER_OFF_REASONS`."""
-    return claim.deleting and end_reason(claim) in POWER_OFF_REASONS
-
-
-def is_released_as_unneeded(claim: NodeClaim, group: Group | None, *, on_demand_outside_windows: bool) -> bool:
-    """Return whether the claim was released because wake on demand found no pod that needs the machine."""
-    timed_ends = {Reason.EXPIRED, Reason.SCHEDULE_ENDED} if on_demand_outside_windows else {Reason.EXPIRED}
-    has_expired = end_reason(claim) in timed_ends and group is not None and group.spec.wake_on_demand is not None
-    return claim.deleting and (has_expired or end_reason(claim) is Reason.IDLE)
-
-
-def can_hand_over(claim: NodeClaim) -> bool:
-    """Return whether the machine may be handed over to any source: its claim is a background claim or just released."""
-    if claim.wants_machine:
-        return source_of(claim).is_background
-    return claim.active and not demands_power_off(claim) and not claim.status.shutdown_job_name
-
-
-def can_hand_over_to_user(claim: NodeClaim) -> bool:
-    """Return whether the claim's machine may be handed over to a user's claim."""
-    yields = source_of(claim).yields_to_users or awaits_power_test(claim)
-    return can_hand_over(claim) or (claim.wants_machine and yields)
+def is_deleted_by_user(claim: NodeClaim) -> bool:
+    """Return whether a user has deleted the claim in order to power its machine off."""
+    return claim.deleting and end_reason(claim) is Reason.DELETED_BY_HAND

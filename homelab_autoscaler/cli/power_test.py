@@ -45,6 +45,7 @@ from homelab_autoscaler.slot.power_test import (
     passed_test_annotation,
 )
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
@@ -257,8 +258,8 @@ class PowerCycleRunner:
         """Return why a shutdown Job of the claim failed, or "" if none did or the operator has not reported it yet."""
         if not any(job.failed and is_requested_by(job, claim.uid) for job in slot_state.jobs):
             return ""
-        conditions = SlotCondition.abnormal(slot_state.slot.status.conditions)
-        return next((entry.message for entry in conditions if entry.type == SlotCondition.JOB_FAILED), "")
+        record = ShutdownRecord.read(slot_state.slot)
+        return record.last_error if record.claim_uid == claim.uid else ""
 
     def _measure_watts(self, watts_field: str) -> None:
         """Read the machine's power meter, if it has one, to recommend a value for the slot's `spec.watts.<field>`."""

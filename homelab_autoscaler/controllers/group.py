@@ -11,7 +11,16 @@ from homelab_api import names
 from homelab_api.conditions import Severity, find_condition, merge_conditions, new_condition, without_conditions
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState
+from homelab_api.v2alpha1 import (
+    ClaimPhase,
+    Group,
+    GroupCondition,
+    GroupHealth,
+    Node,
+    NodeClaim,
+    PowerState,
+    SlotCondition,
+)
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.controllers.api_denials import group_denial_key
@@ -272,18 +281,24 @@ def _capacity_conditions(group: Group, slots: Sequence[Node]) -> list[Condition]
 
 
 def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHealth:
-    """Return the pool's health, based on failed claims whose machine is not yet confirmed off.
+    """Return the pool's health.
 
-    Without such a claim, the pool is healthy. With one, the pool is degraded if another claim is ready, and offline if
-    none is.
+    A failed claim whose machine is not yet confirmed off is a problem, and so is a running machine whose shutdown has
+    failed. With a problem, the pool is degraded if a claim is ready or that machine is running, and otherwise offline.
     """
     if not slots:
         return GroupHealth.UNKNOWN
     if not any(claim.committed and is_failure(claim.phase, claim.status.reason) for claim in claims):
-        return GroupHealth.HEALTHY
+        return GroupHealth.DEGRADED if any(map(_has_failed_shutdown, slots)) else GroupHealth.HEALTHY
     if any(claim.phase is ClaimPhase.READY for claim in claims if claim.wants_machine):
         return GroupHealth.DEGRADED
     return GroupHealth.OFFLINE
+
+
+def _has_failed_shutdown(slot: Node) -> bool:
+    reasons = {entry.reason for entry in SlotCondition.abnormal(slot.status.conditions)}
+    has_failed = not reasons.isdisjoint({events.SHUTDOWN_JOB_FAILED, events.SHUTDOWN_ATTEMPT_LIMIT_REACHED})
+    return has_failed and slot.status.power_state is PowerState.ON
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:

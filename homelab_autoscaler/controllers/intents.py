@@ -9,11 +9,13 @@ from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
+from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.sources import ROLLOUT, SCHEDULE, source_of
+from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.idle import demand_intent_from_status
 from homelab_autoscaler.demand.rollout.intent import rollout_intent
 from homelab_autoscaler.lifecycle.intent import Intent, IntentRow
-from homelab_autoscaler.lifecycle.snapshot_readers import is_on_demand_outside_windows
+from homelab_autoscaler.lifecycle.slot_objects import is_on_demand_outside_windows
 from homelab_autoscaler.maintenance.plan import autoscaler_request, maintenance_intent
 from homelab_autoscaler.schedule.backend.slot import orphaned_claim_intent, schedule_intent
 
@@ -43,7 +45,7 @@ def intent_table(
 
 
 def _autoscaler_successor(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
-    """Leave a busy machine to Cluster Autoscaler after a power cut, a rollout or, if allowed, a window."""
+    """Leave a busy machine to Cluster Autoscaler after a power cut, a keep-off, a rollout or, if allowed, a window."""
     claim = inputs.snapshot.owning_claim
     if inputs.snapshot.unclaimed_since_resume and is_autoscaler_connected():
         return Intent(successor=autoscaler_request(inputs))
@@ -51,5 +53,6 @@ def _autoscaler_successor(is_autoscaler_connected: Callable[[], bool], inputs: I
         return Intent()
     source = source_of(claim)
     is_after_window = source is SCHEDULE and claim.deleting and is_on_demand_outside_windows(inputs.snapshot.schedules)
-    may_hand_over = (source is ROLLOUT or is_after_window) and is_autoscaler_connected()
+    was_kept_off = claim.deleting and end_reason(claim) is Reason.KEPT_OFF
+    may_hand_over = (source is ROLLOUT or is_after_window or was_kept_off) and is_autoscaler_connected()
     return Intent(successor=autoscaler_request(inputs) if may_hand_over else None)

@@ -16,15 +16,16 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
-from homelab_api.v2alpha1 import Node
+from homelab_api.v2alpha1 import Node, Reason
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import INIT_REQUESTER, MANUAL, SOURCES, awaits_power_test
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
-from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, patch_metadata
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
@@ -66,13 +67,17 @@ class PowerCycleTestReconciler:
     def _restore_claim(self, slot: Node, request: ClaimRequest, read_at: float) -> bool:
         """Ensure that a claim requests the machine. Return False if that is not possible yet.
 
-        A new claim must wait while a claim that the test released is still active. Claims are read uncached, because
-        the cache may not show the release yet.
+        The test's shutdown is taken back if it has sent nothing, and otherwise has to end first. Claims are read
+        uncached, because the cache may not show the test's release yet.
         """
         claims = list(list_claims_for_slots(self._deps.client, slot.namespace, {slot.name}))
         active = [claim for claim in claims if claim.active]
         has_passed = request.requested_by != INIT_REQUESTER
         if has_passed and active and all(claim.wants_machine and awaits_power_test(claim) for claim in active):
+            request = replace(request, handover_from=active[0].uid)
+        elif len(active) == 1 and active[0].deleting and Takeover(slot, claims).allows(MANUAL):
+            # The test has released this claim as a user does. That instruction ends with the test.
+            patch_metadata(self._deps.client, active[0], {"annotations": {names.ANNOTATION_END_REASON: Reason.EXPIRED}})
             request = replace(request, handover_from=active[0].uid)
         elif active:
             return any(claim.wants_machine for claim in active)

@@ -21,6 +21,7 @@ from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.deadlines import MAX_RECOVERY_WAIT, boot_window
 from homelab_autoscaler.claim.ranking import hourly_rate
 from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.takeover import Stage
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
@@ -30,7 +31,6 @@ from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import is_lasting, is_workload
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.intent import Intent, Release
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.slot.freeze import find_active_freeze
@@ -152,17 +152,17 @@ def _describe(blocking_pods: Sequence[BlockingPod]) -> str:
 def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether a pod that needs the machine keeps it on when the owning claim or a power cut ends."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
-    may_hand_over = (claim is not None and claim.active) or _is_left_on_by_expiry(snapshot, settings)
+    may_hand_over = (claim is not None and claim.active) or _is_left_on_by_expiry(snapshot)
     if not (may_hand_over or snapshot.unclaimed_since_resume) or group is None or node is None:
         return False
     if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):
         return False
-    if is_force_requested(snapshot) or (snapshot.gate_blocker(node) and not _has_time_to_recover(snapshot, settings)):
+    if snapshot.gate_blocker(node) and not _has_time_to_recover(snapshot, settings):
         return False
     return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
 
 
-def _is_left_on_by_expiry(snapshot: SlotSnapshot, settings: Settings) -> bool:
+def _is_left_on_by_expiry(snapshot: SlotSnapshot) -> bool:
     """Return whether the last claim expired in the past day without becoming ready, and no shutdown has followed.
 
     A claim without a finalizer completes as soon as it expires, so it cannot stay active until the handover.
@@ -173,20 +173,17 @@ def _is_left_on_by_expiry(snapshot: SlotSnapshot, settings: Settings) -> bool:
     if last is None or last.reason is not Reason.EXPIRED or last.reached_ready or last.finished_at is None:
         return False
     is_recent = abs(snapshot.now - last.finished_at) < MAX_RECOVERY_WAIT
-    owning = snapshot.owning_claim
-    attempts = owning.status.shutdown_attempts if owning else snapshot.shutdown_record.attempts
-    may_be_shutting_down = attempts > 0 or power_on.current_record(snapshot, settings).is_off
-    return is_recent and not may_be_shutting_down
+    return is_recent and snapshot.takeover.stage is not Stage.MAYBE_SENT
 
 
 def _has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the shutdown still waits for an unusable Node: for a day, or one boot window without a kubelet."""
     claim = snapshot.owning_claim
-    if not (claim and claim.active) and not _is_left_on_by_expiry(snapshot, settings):
+    if not (claim and claim.active) and not _is_left_on_by_expiry(snapshot):
         return False
     if claim is None:
         return snapshot.is_kubelet_running  # Without a kubelet, an unclaimed machine gets no shutdown.
-    if claim.status.shutdown_job_name:
+    if snapshot.takeover.stage is Stage.MAYBE_SENT:
         return False
     released_at = claim.metadata.deletion_timestamp
     if released_at is not None and snapshot.now >= released_at + MAX_RECOVERY_WAIT:

@@ -33,6 +33,9 @@ from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.demand.upcoming import find_feature_wait
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.ignored_pods import is_ignored
+from homelab_autoscaler.slot.moved_pods import MovedPods
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -46,6 +49,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 _IGNORED: Final = Rejection(RejectionCause.IGNORED, "is in a pool that ignores the pod")
+_LEFT_BEHIND: Final = Rejection(
+    RejectionCause.BACKOFF, "was forced off although this workload tolerates its drain. Run `claim` to wake it"
+)
 _TOPOLOGY_RECHECK: Final = timedelta(seconds=20)
 """A change of a running pod usually triggers no plan, but it can lift an anti-affinity or change a spread."""
 
@@ -205,7 +211,7 @@ class WakePlanner:
 
     def _add_wake(self, plan: WakePlan, entry: Candidate, request: ClaimRequest, pods: Sequence[PodSummary]) -> None:
         claims = self._view.claims_of(entry.slot)
-        wake, is_off = Wake(entry.slot, request.with_handover(claims), pods), entry.shutdown is None
+        wake, is_off = Wake(entry.slot, request.with_handover(entry.slot, claims), pods), entry.shutdown is None
         if entry.shutdown and entry.shutdown.may_boot:
             is_off = not any(claim.active for claim in claims)
             plan.powered_off += [] if is_off else [entry.slot]
@@ -221,7 +227,9 @@ class WakePlanner:
             free = [e for e in others if not (e.obstacle or e.shutdown) and not (e.claim and is_in_target(e.claim))]
             for entry in sorted(free, key=lambda entry: (self._candidates.cost(entry), entry.rank))[:-surplus]:
                 plan.wakes.append(
-                    Wake(entry.slot, min_size_request(group).with_handover(self._view.claims_of(entry.slot)))
+                    Wake(
+                        entry.slot, min_size_request(group).with_handover(entry.slot, self._view.claims_of(entry.slot))
+                    )
                 )
             return
         used = set(self._choice.placed.values())
@@ -283,6 +291,10 @@ class WakePlanner:
         reasons = ((name, backoff_rejection(record, pod, self._now)) for name, record in self._backed_off.items())
         ignoring = (slot for group in self._pools if is_ignored(pod, group) for slot in self._view.slots_of(group))
         excluded = {name: why for name, why in reasons if why} | {self._name(slot): _IGNORED for slot in ignoring}
+        if describe_drain_toleration(pod.needs.tolerations):
+            excluded |= {
+                self._name(slot): _LEFT_BEHIND for slot in self._slots if _was_left_behind(pod, slot, self._now)
+            }
         return PendingPod(pod, self._view.needs_of(pod), excluded)
 
     @cached_property
@@ -338,3 +350,11 @@ def _can_cancel(claim: NodeClaim) -> bool:
     """Return whether the claim was created for pending pods and has had no effect on its machine."""
     is_unstarted = claim.wants_machine and claim.phase is ClaimPhase.PENDING and not claim.committed
     return is_unstarted and not claim.is_successor and bool(templates_of(claim))
+
+
+def _was_left_behind(pod: PodSummary, slot: Node, now: datetime) -> bool:
+    """Return whether the pod replaces one that the machine's last drain was forced to leave running."""
+    record = ShutdownRecord.read(slot)
+    if record.drain_forced_at is None or record.ended_at is None:
+        return False
+    return MovedPods(record.ended_at, record.evicted_once, stuck=True).is_stuck(pod, now)

@@ -1,4 +1,4 @@
-"""Decides when to give up an idle release whose drain cannot finish. See docs/design/wake-on-demand.md.
+"""Detects a drain that makes no progress. `claim/takeover.py` decides whether it is then cancelled.
 
 The released claim's `Idle` condition stores since when the drain has made no progress.
 """

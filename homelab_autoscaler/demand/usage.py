@@ -20,12 +20,12 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.demand.pod_fit.rooms import DRAIN_TAINTS
 from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -220,10 +220,8 @@ def _check_budgets(
 
 def _check_return(pod: PodSummary, releases: Sequence[MovedPods], now: datetime) -> BlockingPod | None:
     """Check whether the pod's replacement would be, or has been, placed on the machine again."""
-    tolerating = [next((t for t in pod.needs.tolerations if t.tolerates(taint)), None) for taint in DRAIN_TAINTS]
-    if tolerating[0] is not None and all(tolerating):
-        toleration = f'for the key "{tolerating[0].key}"' if tolerating[0].key else '"operator: Exists" without a key'
-        reason = f"would come back to the cordoned node, because of its toleration {toleration}"
+    if toleration := describe_drain_toleration(pod.needs.tolerations):
+        reason = f"would come back to the cordoned node, because of its {toleration}"
         return BlockingPod(pod, reason, "narrow that toleration to the taints that the pod needs")
     if any(record.is_replaced_by(pod, now) for record in releases):
         fix = f"remove what ties it to this node, such as spec.nodeName, or {_IGNORE}"

@@ -19,8 +19,9 @@ from homelab_api.v2alpha1 import PowerState, Reason
 from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open_ended
-from homelab_autoscaler.claim.sources import MANUAL, source_of
-from homelab_autoscaler.claim.transitions import demands_power_off
+from homelab_autoscaler.claim.sources import MANUAL, WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.takeover import Stage, Taker
+from homelab_autoscaler.claim.transitions import is_deleted_by_user
 from homelab_autoscaler.lifecycle.shed_claims import restore_request
 from homelab_autoscaler.slot.power_test import is_under_test
 
@@ -39,7 +40,12 @@ def find_manual_request(snapshot: SlotSnapshot, operator: SourceState) -> NodeCl
     if claim is not None and claim.wants_machine and source_of(claim) is MANUAL:
         return claim if is_open_ended(claim) else None  # The user's latest claim replaces an earlier request.
     failed = find_claim_to_renew(snapshot.slot, snapshot.claims)
-    if failed is None or snapshot.is_reclaimed or snapshot.keep_off or (claim is not None and demands_power_off(claim)):
+    if (
+        failed is None
+        or snapshot.is_reclaimed
+        or snapshot.keep_off
+        or (claim is not None and is_deleted_by_user(claim))
+    ):
         return None
     return None if operator.schedule_objection(snapshot, failed) else failed
 
@@ -71,7 +77,14 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     intents = inputs.intents(slot_controller_only=slot_controller_only)
     may_hand_over = not slot_controller_only and (snapshot.owning_claim is not None or snapshot.may_be_running)
     requests = (intent.request or (intent.successor if may_hand_over else None) for intent in intents)
-    return next(filter(None, requests), None)
+    return next(filter(None, requests), None) or _cancel_request(snapshot)
+
+
+def _cancel_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
+    """Return the claim that gives an inhibited machine another idle timeout, or None."""
+    is_usable = snapshot.node is not None and not snapshot.gate_blocker(snapshot.node)
+    is_cancelled = is_usable and snapshot.takeover.taker() is Taker.OPERATOR
+    return ClaimRequest(WAKE_ON_DEMAND, requested_by="a systemd inhibitor") if is_cancelled else None
 
 
 def successor_due_at(snapshot: SlotSnapshot, request: ClaimRequest, settings: Settings) -> datetime | None:
@@ -80,7 +93,7 @@ def successor_due_at(snapshot: SlotSnapshot, request: ClaimRequest, settings: Se
     if request.waits_for_node:
         return None
     if snapshot.power is PowerState.ON or (claim is not None and claim.active):
-        return now
+        return snapshot.takeover.outlasted_at(snapshot.node, now, settings) or now
     if snapshot.is_kubelet_running:
         return None  # The machine is booting by itself, and a claim would send it a power-on command.
     if is_exhausted(last, now, settings):
@@ -98,6 +111,8 @@ def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: da
             f"the node, or run `homelab-autoscaler keep-off {snapshot.slot.name}` to evict the pods and keep it off"
         )
     requested = f"{request.source.description} still requests the machine"
+    if snapshot.power is PowerState.ON and due_at is not None and due_at > snapshot.now:
+        return f"{requested}, but a power-off command may take effect until {format_time(due_at)}"
     if snapshot.power is PowerState.ON:
         return f"{requested}, so it stays on and gets a new claim"
     if due_at is not None and due_at <= snapshot.now:
@@ -109,12 +124,9 @@ def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: da
 def _must_power_off(snapshot: SlotSnapshot, *, has_manual_request: bool) -> bool:
     """Return whether the way in which the last claim ended rules out a handover."""
     claim = snapshot.owning_claim
-    if claim is None:
-        # A pending shutdown without a claim means that a user has force-deleted the claim.
-        return snapshot.orphaned_shutdown is not None
-    if demands_power_off(claim):
-        return True
-    if claim.active or claim.status.reason is Reason.SUPERSEDED:
+    if snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NOBODY, Taker.USER}:
+        return True  # `successor_due_at` waits for that stage.
+    if claim is None or claim.active or claim.status.reason is Reason.SUPERSEDED:
         return False
     if snapshot.is_kubelet_running:
         return _is_failed_boot(snapshot, claim)

@@ -17,10 +17,11 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
-from homelab_autoscaler.claim.transitions import POWER_OFF_REASONS, STARTUP_FAILURES, end_reason
+from homelab_autoscaler.claim.takeover import Stage
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_deleted_by_user
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested, is_kill_switch_on
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import heartbeat_lost_at
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
@@ -59,8 +60,7 @@ def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
         state = PowerOnState.OFF if record.is_manual else PowerOnState.LOST
         record = PowerOnRecord(state, _now(snapshot))
 
-    if record.is_manual and _is_power_off_requested(snapshot, record):
-        record = _operator_record(snapshot, record)
+    record = _with_power_off_request(snapshot, record)
     if not record.is_manual:
         may_be_on = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST}
         return replace(record, had_owner=may_be_on and snapshot.has_owner)
@@ -146,6 +146,7 @@ def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, 
         startup_claim_uid="",
         node_lease_renewed_at=lease_renewed_at,
         had_owner=False,
+        overrides=None,
     )
 
 
@@ -256,6 +257,26 @@ def _now(snapshot: SlotSnapshot) -> datetime:
 # What happens to a manually powered-on machine that no claim requests
 
 
+def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
+    """Return whether a user's instruction that still applies requires the machine to be off."""
+    claim = snapshot.owning_claim
+    is_kept_off = snapshot.keep_off and claim and claim.deleting and end_reason(claim) is Reason.KEPT_OFF
+    # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
+    is_released = not snapshot.slot.deleting and claim and (is_deleted_by_user(claim) or is_kept_off)
+    return bool(is_released) or is_kill_switch_on(snapshot) or snapshot.takeover.is_forced
+
+
+def _with_power_off_request(snapshot: SlotSnapshot, record: PowerOnRecord) -> PowerOnRecord:
+    """Let a request to power off override a manual power-on, until that request is taken back."""
+    if record.is_manual and _is_power_off_requested(snapshot, record):
+        return replace(_operator_record(snapshot, record), since=record.since, overrides=record.state)
+    claim = snapshot.owning_claim
+    if record.overrides is None or claim is None or not claim.active or snapshot.takeover.stage is Stage.MAYBE_SENT:
+        return record
+    manual = replace(record, state=record.overrides, overrides=None, had_owner=False)
+    return manual if snapshot.is_kubelet_running and not _is_power_off_requested(snapshot, manual) else record
+
+
 def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
     if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
@@ -264,17 +285,16 @@ def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bo
     if snapshot.is_reclaimed or (claim is not None and claim.wants_machine):
         return False
     if claim is None:
-        is_forced = snapshot.shutdown_record.in_progress and is_force_requested(snapshot)
+        is_forced = snapshot.shutdown_record.in_progress and snapshot.takeover.is_forced
         return is_forced or _was_force_deleted(snapshot, record.claim_uid)
     deleted_at = claim.metadata.deletion_timestamp
     is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
     if not snapshot.has_pending_shutdown and not is_deleted_since_power_on:
         return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
-    # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
     reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
     has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
     is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
-    return reason in POWER_OFF_REASONS or is_time_up or is_kill_switch_on(snapshot) or is_force_requested(snapshot)
+    return is_time_up or is_power_off_demanded(snapshot)
 
 
 def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, PowerState, Reason
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
@@ -26,7 +28,8 @@ from homelab_autoscaler.slot.reclaim_request import (
 )
 
 if TYPE_CHECKING:
-    from datetime import datetime, timedelta
+    from collections.abc import Iterable
+    from datetime import timedelta
 
     from homelab_api.core import CoreNode, Job, NodeCondition
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -131,6 +134,13 @@ class SlotObjects:
     def is_shed(self) -> bool:
         """Whether the pool was shed and has not resumed, so that no claim can be created."""
         return self.power_cut is not None and self.power_cut.forbids_claims
+
+    @cached_property
+    def takeover(self) -> Takeover:
+        """Who may take the machine over."""
+        schedule = effective_schedule(self.schedules)
+        is_enforced = self.keep_off or self.is_shed or (schedule and schedule.spec.kill_switch)
+        return Takeover(self.slot, self.claims, bool(is_enforced))
 
     @cached_property
     def unclaimed_since_resume(self) -> datetime | None:
@@ -316,3 +326,19 @@ def recorded_node_name(claim: NodeClaim | None, slot: Node) -> str:
     The recorded name keeps track of a running machine if `spec.kubernetesNodeName` changes.
     """
     return (claim.status.node_name if claim else "") or slot.spec.kubernetes_node_name
+
+
+def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
+    """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
+    candidates = [schedule for schedule in schedules if not schedule.deleting]
+    return min(candidates, key=_creation_order, default=None)
+
+
+def is_on_demand_outside_windows(schedules: Iterable[ScheduledMachine]) -> bool:
+    """Return whether a slot with these schedules may be claimed outside their windows."""
+    schedule = effective_schedule(schedules)
+    return schedule is not None and schedule.spec.allows_claims_outside_windows
+
+
+def _creation_order(schedule: ScheduledMachine) -> tuple[datetime, str]:
+    return (schedule.metadata.creation_timestamp or datetime.min.replace(tzinfo=UTC), schedule.uid)

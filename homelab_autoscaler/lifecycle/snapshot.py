@@ -177,15 +177,10 @@ class SlotSnapshot(SlotObjects):
         command. A manual power-on ends the wait.
         """
         ended, record = self.shutdown_ended_at(), self.power_on_record
-        powered_on_at = record.since if record and record.is_manual else None
-        # The record names a boot once a shutdown has begun, which orders two events in the same second.
-        if (
-            record
-            and ended
-            and powered_on_at
-            and (powered_on_at > ended if record.previous_boot_id else powered_on_at >= ended)
-        ):
+        if ended is None or (record is not None and record.is_manual_since(ended)):
             return None
+        if self.is_kubelet_running and self.takeover.refused_at == ended:
+            return None  # The guard `retry_backoff` delays the next Job, without delaying a handover.
         if record is not None and record.node_lease_renewed_at:
             ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.
         claim = self.owning_claim

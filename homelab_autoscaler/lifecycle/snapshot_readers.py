@@ -6,7 +6,6 @@ readers return the same type, so the same decision logic runs on both.
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.core import CoreNode, Job
@@ -71,22 +70,6 @@ def node_name_of_slot(slot: Node) -> Iterable[str]:
 def group_of_slot(slot: Node) -> Iterable[str]:
     """Return a slot's `INDEX_GROUP` key."""
     return (f"{slot.namespace}/{slot.group}",) if slot.group else ()
-
-
-def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
-    """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
-    candidates = [schedule for schedule in schedules if not schedule.deleting]
-    return min(candidates, key=_creation_order, default=None)
-
-
-def is_on_demand_outside_windows(schedules: Iterable[ScheduledMachine]) -> bool:
-    """Return whether a slot with these schedules may be claimed outside their windows."""
-    schedule = effective_schedule(schedules)
-    return schedule is not None and schedule.spec.allows_claims_outside_windows
-
-
-def _creation_order(schedule: ScheduledMachine) -> tuple[datetime, str]:
-    return (schedule.metadata.creation_timestamp or datetime.min.replace(tzinfo=UTC), schedule.uid)
 
 
 class SnapshotReader(Protocol):

@@ -44,6 +44,7 @@ class OperationEnd:
         node: The Node that passed the readiness gate.
         never_ran: No power command was sent: no container ran, or the power driver reported that it sent nothing.
         unreachable: The power driver could not reach the machine.
+        inhibited: The machine refused the command because of a systemd inhibitor, and nothing has changed.
         last_error: The error that the power driver or the pod reported.
     """
 
@@ -55,6 +56,7 @@ class OperationEnd:
     node: CoreNode | None = None
     never_ran: bool = False
     unreachable: bool = False
+    inhibited: bool = False
     last_error: str = ""
 
 

@@ -234,7 +234,7 @@ class ActivityRecorder:
         if not attempt_has_ended or record.drain_started_at is None:
             return
         group = self._pool_to_count(slot.namespace, slot.name)
-        if group is None or self._is_shutdown_retry(slot, record):
+        if group is None or self._is_shutdown_retry(slot, record) or ShutdownRecord.read(old).inhibited:
             return
         pool = self.label.for_group(group)
         if record.ended_at is None:  # The shutdown is no longer in progress but never finished, so it was aborted.

@@ -224,7 +224,7 @@ class Scaler:
             created: list[NodeClaim] = []
             for slot in batch:
                 slot_claims = [view.owning_claims[slot.name]] if slot.name in view.owning_claims else []
-                claim = self._try_create_claim(slot, request.with_handover(slot_claims), read_at, rejections)
+                claim = self._try_create_claim(slot, request.with_handover(slot, slot_claims), read_at, rejections)
                 if claim is not None:
                     created.append(claim)
                     new_claims.append(claim)

@@ -15,7 +15,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES, source_of
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule, is_on_demand_outside_windows
+from homelab_autoscaler.lifecycle.slot_objects import effective_schedule, is_on_demand_outside_windows
 from homelab_autoscaler.schedule.grace import skip_until
 from homelab_autoscaler.util.time_zones import format_in_zone
 

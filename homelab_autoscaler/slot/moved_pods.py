@@ -46,7 +46,7 @@ class MovedPods(Record):
     @classmethod
     def of(cls, pods: Iterable[KubeObject], now: datetime, *, stuck: bool = False) -> MovedPods:
         """Return the record for pods that are about to be evicted, or that are stuck."""
-        return cls(now.replace(microsecond=0), tuple(sorted(set(map(_owner_uid, pods))))[:_MAX_OWNERS], stuck)
+        return cls(now.replace(microsecond=0), tuple(sorted(set(map(owner_uid, pods))))[:_MAX_OWNERS], stuck)
 
     @property
     def retry_at(self) -> datetime:
@@ -72,8 +72,9 @@ class MovedPods(Record):
         return at is not None and at <= self.recorded_at + _REPLACEMENT_WINDOW
 
     def _lists(self, pod: KubeObject, now: datetime) -> bool:
-        return now < self.retry_at and _owner_uid(pod) in self.owner_uids
+        return now < self.retry_at and owner_uid(pod) in self.owner_uids
 
 
-def _owner_uid(pod: KubeObject) -> str:
+def owner_uid(pod: KubeObject) -> str:
+    """Return the UID of the pod's controller, or its own if it has none."""
     return (pod.metadata.controller_owner() or pod).uid[:_MAX_UID_LENGTH]

@@ -8,9 +8,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_autoscaler.slot.record import Count, Flag, Record, Text, Time
+
+if TYPE_CHECKING:
+    from datetime import datetime
 
 
 class PowerOnState(StrEnum):
@@ -57,6 +61,15 @@ class PowerOnRecord(Record):
     """After how many shutdowns in a row the machine came straight back on."""
     had_owner: Flag = False
     """The machine had an owner while it was on. `killIfCommands` disappears together with a deleted schedule."""
+    overrides: PowerOnState | None = None
+    """The manual state that a request to power off has replaced. It applies again if that request is taken back."""
+
+    def is_manual_since(self, at: datetime) -> bool:
+        """Return whether the machine was powered on manually after a shutdown Job that ended at this time."""
+        if self.since is None or not (self.is_manual or self.overrides):
+            return False
+        # The record names a boot once a shutdown has begun, which orders two events in the same second.
+        return self.since > at if self.previous_boot_id else self.since >= at
 
     @property
     def is_manual(self) -> bool:

@@ -52,8 +52,14 @@ class ShutdownRecord(RecordWithDefaults):
     """The last finished Job for this claim certainly sent no power command."""
     unreachable: Flag = False
     """The power driver of that Job got no response."""
+    inhibited: Flag = False
+    """The machine refused that Job's command because of a systemd inhibitor."""
     last_error: Text = ""
     """Why that Job failed, from the power driver or else from the pod's status."""
+    earlier_sent_at: Time | None = None
+    """When the last of the earlier Jobs ended whose command may still take effect."""
+    outlasted: Flag = False
+    """The node has stayed Ready for so long that no command of a finished Job can still take effect."""
     last_attempt_job_name: Name = ""
     """The Job of the latest of `attempts`. Attempts are counted after the Job is created, so this Job has existed."""
     drain_started_at: Time | None = None
@@ -64,6 +70,8 @@ class ShutdownRecord(RecordWithDefaults):
     """The claim's own drain timeout. If absent, the pool's applies."""
     drain_forced_at: Time | None = None
     """When the operator decided to delete the pods that cannot be evicted."""
+    evicted_once: tuple[Text, ...] = ()
+    """The UIDs of the pods that the cordon does not stop, and of their controllers. Their replacements stay."""
     volume_wait_started_at: Time | None = None
     """When the wait for volumes to detach began."""
     node_at_power_off: Text = ""
@@ -75,6 +83,12 @@ class ShutdownRecord(RecordWithDefaults):
     def if_unreadable(cls) -> Self:
         """An unreadable value counts as empty until it is rebuilt from the slot's Jobs."""
         return cls()
+
+    @property
+    def maybe_sent_at(self) -> datetime | None:
+        """When the last Job ended that may have sent its command, unless the machine has outlasted that command."""
+        last = None if self.sent_no_command else self.ended_at
+        return None if self.outlasted else last or self.earlier_sent_at
 
     def started(self, at: datetime, window: timedelta, job_name: str, claim_uid: str) -> ShutdownRecord:
         """Start a new shutdown with this Job and requester, and no drain yet.
@@ -90,10 +104,11 @@ class ShutdownRecord(RecordWithDefaults):
             in_progress=True,
             ended_at=None,
             job_lost_reason="",
+            outlasted=False,
         )
         if claim_uid == self.claim_uid:
             return record  # The last result is kept until this requester's next Job ends.
-        return replace(record, sent_no_command=False, unreachable=False, last_error="")
+        return replace(record, sent_no_command=False, unreachable=False, inhibited=False, last_error="")
 
     def with_drain(self, since: datetime | None, timeout: timedelta | None) -> ShutdownRecord:
         """Set the drain's start and timeout. Without a start, the timeout is cleared too."""
@@ -110,6 +125,7 @@ class ShutdownRecord(RecordWithDefaults):
         *,
         sent_no_command: bool = False,
         unreachable: bool = False,
+        inhibited: bool = False,
         last_error: str = "",
     ) -> ShutdownRecord:
         """End the shutdown with the Job's result.
@@ -117,17 +133,25 @@ class ShutdownRecord(RecordWithDefaults):
         Args:
             at: When the Job ended or was found missing.
             job_lost_reason: Why the Job's result is unknown, or "" if it is known.
-            sent_no_command: The Job certainly sent no power command.
-            unreachable: The power driver got no response. The shutdown then does not count towards the flapping limit,
-                regardless of `sent_no_command`.
+            sent_no_command: The Job certainly sent no power command, so it does not count towards flapping.
+            unreachable: The power driver got no response. Such a Job does not count towards flapping either.
+            inhibited: A systemd inhibitor blocked the command, so the Job does not count as an attempt.
             last_error: Why the Job failed, or "".
         """
-        start_times = self.recent_shutdown_times[:-1] if unreachable else self.recent_shutdown_times
-        record = replace(
-            self, in_progress=False, ended_at=at, job_lost_reason=job_lost_reason, recent_shutdown_times=start_times
+        record = self.aborted() if sent_no_command or unreachable else self
+        return replace(
+            record.without_attempt() if inhibited else record,
+            in_progress=False,
+            ended_at=at,
+            job_lost_reason=job_lost_reason,
+            sent_no_command=sent_no_command,
+            unreachable=unreachable,
+            inhibited=inhibited,
+            last_error=last_error,
+            outlasted=self.outlasted and sent_no_command,
+            node_at_power_off="",
+            lease_at_power_off="",
         )
-        record = replace(record, node_at_power_off="", lease_at_power_off="")
-        return replace(record, sent_no_command=sent_no_command, unreachable=unreachable, last_error=last_error)
 
     def with_power_off(self, node: CoreNode, lease_renewed_at: str) -> ShutdownRecord:
         """Store what the kubelet had last reported when the power device confirmed the power-off."""
@@ -138,8 +162,8 @@ class ShutdownRecord(RecordWithDefaults):
         return node is not None and self.node_at_power_off != "" and self.node_at_power_off == _status_id(node)
 
     def aborted(self) -> ShutdownRecord:
-        """End a shutdown that sent no power command. Unlike after `rolled_back`, it still counts towards flapping."""
-        return replace(self, in_progress=False)
+        """End a shutdown that sent no power command. It is no power cycle, so it does not count towards flapping."""
+        return replace(self, in_progress=False, recent_shutdown_times=self.recent_shutdown_times[:-1])
 
     def with_detach_start(self, since: datetime) -> ShutdownRecord:
         """Set the start of the wait for volumes to detach."""
@@ -150,7 +174,7 @@ class ShutdownRecord(RecordWithDefaults):
         return replace(self, attempts=attempts, last_attempt_at=at, last_attempt_job_name=self.job_name)
 
     def without_attempt(self) -> ShutdownRecord:
-        """Remove the attempt of the current Job, which was deleted while it was suspended."""
+        """Remove the attempt of the current Job, which was inhibited or was deleted while it was suspended."""
         if not self.last_attempt_job_name or self.last_attempt_job_name != self.job_name:
             return self
         remaining = max(0, self.attempts - 1)
@@ -168,19 +192,12 @@ class ShutdownRecord(RecordWithDefaults):
         """
         if self.job_name != job_name:
             return self
-        record = self._without_drain().without_attempt()
-        return replace(
-            record,
-            recent_shutdown_times=record.recent_shutdown_times[:-1],
-            job_name="",
-            claim_uid="",
-            last_attempt_job_name="",
-            in_progress=False,
-        )
+        record = self._without_drain().without_attempt().aborted()
+        return replace(record, job_name="", claim_uid="", last_attempt_job_name="")
 
     def with_attempts_reset(self) -> ShutdownRecord:
         """Reset the attempts and the drain after the machine was observed off. The start times stay."""
-        return replace(self._without_drain(), attempts=0, last_attempt_at=None, last_attempt_job_name="")
+        return replace(self.with_drain(None, None), attempts=0, last_attempt_at=None, last_attempt_job_name="")
 
     def _without_drain(self) -> ShutdownRecord:
         return replace(self.with_drain(None, None), drain_forced_at=None, volume_wait_started_at=None)

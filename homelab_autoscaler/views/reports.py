@@ -15,7 +15,7 @@ from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.views.energy import EnergyPeriod, EnergyUsage, Figures, claim_figures, slot_energy

@@ -9,7 +9,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.deadlines import is_expired
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
-from homelab_autoscaler.claim.transitions import can_hand_over_to_user
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
@@ -109,15 +109,14 @@ class ClaimValidator:
         group = self._get_group(slot.namespace, slot.group) if slot.group else None
         if rejection := why_kept_off(slot, self._now()) or why_claim_rejected(slot, group):
             yield FieldCause("spec.slotRef", f"Forbidden: {rejection}", "FieldValueForbidden")
-        for other in self._claims_of_slot(claim.namespace, claim.slot_name):
-            if other.active and other.name != claim.name and not can_hand_over_to_user(other):
-                yield FieldCause(
-                    "spec.slotRef",
-                    f'Forbidden: slot "{slot.name}" already has an active NodeClaim. A slot can have only one, so use '
-                    f"that claim or delete it first. Run `homelab-autoscaler explain {slot.name}` to see it",
-                    "FieldValueForbidden",
-                )
-                return
+        others = [other for other in self._claims_of_slot(claim.namespace, slot.name) if other.name != claim.name]
+        if Takeover(slot, others).claim_blocking_users:
+            yield FieldCause(
+                "spec.slotRef",
+                f'Forbidden: slot "{slot.name}" already has an active NodeClaim. A slot can have only one, so use '
+                f"that claim or delete it first. Run `homelab-autoscaler explain {slot.name}` to see it",
+                "FieldValueForbidden",
+            )
 
     def _validate_schedule(self, claim: NodeClaim) -> Iterable[FieldCause]:
         """Reject a claim outside the schedule's windows, unless it has the outside-window annotation."""

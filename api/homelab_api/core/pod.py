@@ -35,14 +35,24 @@ class PodContainer(KubeModel):
     termination_message_policy: str = ""
 
 
+class PodToleration(KubeModel):
+    """A toleration. An empty key or effect matches every key or effect."""
+
+    key: str = ""
+    operator: str = "Equal"
+    value: str = ""
+    effect: str = ""
+
+
 class PodSpec(KubeModel):
-    """The node, restart policy, containers and volumes of a pod."""
+    """The node, restart policy, containers, volumes and tolerations of a pod."""
 
     node_name: str = ""
     restart_policy: str = "Always"
     containers: list[PodContainer] = Field(default_factory=list)
     init_containers: list[PodContainer] = Field(default_factory=list)
     volumes: list[PodVolume] = Field(default_factory=list)
+    tolerations: list[PodToleration] = Field(default_factory=list)
 
 
 class ContainerStatus(KubeModel):

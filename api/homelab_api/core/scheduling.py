@@ -9,7 +9,7 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from homelab_api.core.pod import Pod, PodCondition, PodVolume
+from homelab_api.core.pod import Pod, PodCondition, PodToleration, PodVolume
 from homelab_api.core.storage import NodeSelector, NodeSelectorRequirement, Resources
 from homelab_api.meta import KubeModel, KubeObject, ResourceInfo, Time
 
@@ -62,15 +62,6 @@ class SchedulingVolume(PodVolume):
     gce_persistent_disk: Present | None = None
     iscsi: Present | None = None
     rbd: Present | None = None
-
-
-class SchedulingToleration(KubeModel):
-    """A toleration. An empty key or effect matches every key or effect."""
-
-    key: str = ""
-    operator: str = "Equal"
-    value: str = ""
-    effect: str = ""
 
 
 class LabelSelector(KubeModel):
@@ -147,7 +138,7 @@ class SchedulingSpec(KubeModel):
     overhead: dict[str, str] = Field(default_factory=dict)
     node_selector: dict[str, str] = Field(default_factory=dict)
     affinity: Affinity = Affinity()
-    tolerations: tuple[SchedulingToleration, ...] = ()
+    tolerations: tuple[PodToleration, ...] = ()
     volumes: tuple[SchedulingVolume, ...] = ()
     topology_spread_constraints: tuple[SpreadConstraint, ...] = ()
     resource_claims: tuple[PodResourceClaim, ...] = ()

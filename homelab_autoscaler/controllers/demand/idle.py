@@ -15,7 +15,6 @@ import structlog
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.claim.transitions import is_released_as_unneeded
 from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
 from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand.idle import PODS_UNKNOWN, needed_by, plan_releases
@@ -25,7 +24,7 @@ from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, retry_delay
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
-from homelab_autoscaler.lifecycle.snapshot_readers import is_on_demand_outside_windows
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_cancelled_if_stuck
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,
@@ -114,15 +113,13 @@ class IdleReconciler:
         """Update the claims that are about to expire or have been released. Yield the delays of requeues."""
         deps = self._deps
         for slot in usage.view.all(Node):
-            group, on_demand = usage.view.group_of(slot), is_on_demand_outside_windows(usage.view.schedules_of(slot))
+            group = usage.view.group_of(slot)
             for claim in usage.view.claims_of(slot):
                 try:
                     if _has_expiry(claim, group):  # `explain` shows which pods would keep the machine on.
                         blocking_pods = usage.find_blocking_pods(slot, usage.pods_to_evict(slot))
                         deps.claim_status.set_idle(claim, needed_by(blocking_pods) if blocking_pods else None)
-                    elif claim.phase is ClaimPhase.READY and is_released_as_unneeded(
-                        claim, group, on_demand_outside_windows=on_demand
-                    ):
+                    elif claim.phase is ClaimPhase.READY and claim.deleting:
                         yield from self._follow_drain(usage, slot, claim)
                 except ApiError as error:
                     log.info("could not update ending claim", claim=claim.name, error=str(error))
@@ -132,7 +129,9 @@ class IdleReconciler:
         """Give up a drain that is stuck. The record makes its pods need the machine, so a handover aborts it."""
         deps, now = self._deps, usage.now
         yield deps.settings.retry_interval  # No event reports that a pod has outlasted its grace period.
-        if (stuck := find_stuck_drain(usage, slot, claim)) is None:
+        stuck = find_stuck_drain(usage, slot, claim)
+        snapshot = deps.snapshots.read(slot.namespace, slot.name) if stuck else None
+        if stuck is None or snapshot is None or not is_cancelled_if_stuck(snapshot):
             if stuck_since(claim):
                 deps.claim_status.set_idle(claim, None)
             return

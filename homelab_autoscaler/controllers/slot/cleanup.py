@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, PowerState, ReclaimSource
+from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
@@ -105,10 +105,10 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim) or snapshot.unfinished_jobs():
         return CONTINUE
     record = snapshot.shutdown_record
-    has_job = snapshot.missing_shutdown_job or snapshot.unrecorded_shutdown_job
-    is_drain_only = snapshot.reclaim.spec.source is ReclaimSource.POWER_BUTTON and record.in_progress and not has_job
-    if is_drain_only:  # The drain before this reclaim must not count as a shutdown.
-        annotations = record.rolled_back(record.job_name).to_annotation()
+    if record.in_progress and snapshot.unrecorded_shutdown_job is None:
+        # A drain alone is no shutdown. A lost Job ends now, or it would seem recent when the machine is returned.
+        lost = record.ended(snapshot.now, events.JOB_DELETED)
+        annotations = (lost if snapshot.missing_shutdown_job else record.rolled_back(record.job_name)).to_annotation()
         patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
         return stop_and_requeue(deps, snapshot)
     return stop_and_requeue(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE

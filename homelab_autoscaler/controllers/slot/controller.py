@@ -145,6 +145,8 @@ STAGES: Final = (
             operations.resume_suspended_jobs,
             operations.cancel_obsolete_startup,
             operations.record_finished_job,
+            operations.uncount_inhibited_job,
+            operations.record_outlasted_command,
             pending_shutdown.give_up_if_unconfirmed,  # Before the next step, which stops while a shutdown is due.
             operations.trigger_due_operation,
             # The steps below run only if no operation is due.

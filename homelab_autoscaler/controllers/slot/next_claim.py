@@ -71,7 +71,8 @@ def _find_release(inputs: IntentInput) -> tuple[Release | None, datetime | None]
     """Return the release that is due, and when to ask the sources again."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     intents = list(inputs.intents(slot_controller_only=True))
-    recheck_at = min((at for intent in intents if (at := intent.recheck_at) and at > snapshot.now), default=None)
+    times = (*(intent.recheck_at for intent in intents), snapshot.keep_off.until if snapshot.keep_off else None)
+    recheck_at = min((at for at in times if at and at > snapshot.now), default=None)
     if claim is None or not claim.wants_machine or (snapshot.freeze and snapshot.must_postpone_release(claim)):
         return None, recheck_at
     return next(filter(None, (intent.due_release for intent in intents)), None), recheck_at

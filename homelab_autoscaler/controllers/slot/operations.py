@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -36,7 +37,7 @@ from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, RequeueError, TransitionContext
 from homelab_autoscaler.phase import MachineState, Operation, next_event
-from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime import ApiError, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
 
@@ -113,8 +114,8 @@ def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
 
 
 def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> StepResult:
-    """End the shutdown with its Job's result, once the Job has finished and the settle time is over."""
-    if not job.finished or snapshot.settle_until() is not None:
+    """End the shutdown with its Job's result, once the Job has failed or its settle time is over."""
+    if not job.finished or (job.succeeded and snapshot.settle_until() is not None):
         return CONTINUE  # The machine may still be powering off.
     if not snapshot.shutdown_record.in_progress or not was_unsuspended_by_operator(job):
         return CONTINUE  # There is no shutdown to end, or `lifecycle/jobs/tampering.py` handles the Job.
@@ -150,6 +151,26 @@ def record_missing_shutdown_job(deps: ControllerDependencies, snapshot: SlotSnap
         return CONTINUE
     end_if_finished(deps, snapshot, shutdown_monitor.check_missing_job(deps, snapshot))
     return stop_and_requeue(deps, snapshot)
+
+
+def record_outlasted_command(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Record when a power-off command can no longer take effect, so that the machine can be taken back."""
+    due_at = snapshot.takeover.outlasted_at(snapshot.node, snapshot.now, deps.settings)
+    if due_at is None or snapshot.now < due_at:
+        return StepResult(due_at)
+    record = replace(snapshot.shutdown_record, outlasted=True)
+    patch_metadata(deps.client, snapshot.slot, {"annotations": record.to_annotation()})
+    return stop_and_requeue(deps, snapshot)
+
+
+def uncount_inhibited_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    """Give the claim back the attempt of a Job that an inhibitor refused. Return whether that was necessary."""
+    claim, record = snapshot.owning_claim, snapshot.shutdown_record
+    if claim is None or record.ended_at is None or not record.inhibited:
+        return False
+    if is_counted := claim.status.shutdown_job_name == record.job_name:
+        deps.claim_status.revert_shutdown_attempt(claim, record.job_name)
+    return is_counted
 
 
 def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -210,9 +231,8 @@ def _handle_blocked(
         return result | _report_deferred(deps, snapshot, blocked.message)  # Only the lock's holder may undo work.
 
     if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
-        if blocked.effect is Effect.CANCEL and (
-            has_drain_changes(snapshot.node) or snapshot.shutdown_record.in_progress
-        ):
+        can_uncordon = has_drain_changes(snapshot.node) and snapshot.takeover.maybe_sent_at is None
+        if blocked.effect is Effect.CANCEL and (can_uncordon or snapshot.shutdown_record.in_progress):
             rollback.abort(deps, snapshot, blocked.message)
     elif ctx.job is None and found_machine_running(snapshot):
         deps.locks.clear_stale(snapshot.slot)  # The claim took the lock for its readiness gate, and now has to wait.
@@ -269,10 +289,11 @@ def _report_deferred(deps: ControllerDependencies, snapshot: SlotSnapshot, messa
 def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> None:
     """Delete a suspended Job that is no longer needed, and undo the shutdown record or pending shutdown it caused."""
     log.info("deleting suspended Job that is no longer needed", slot=snapshot.slot.name, job=job.name)
-    never_ran = deps.jobs.cancel(job)
+    if not deps.jobs.cancel(job):
+        return  # The Job may have run, so it counts as lost.
     if job_type(job) == names.JOB_TYPE_SHUTDOWN:
         rollback.unlock_as_aborted(deps, snapshot, job.name)
-    elif never_ran and (job_id := identify_job(job)):
+    elif job_id := identify_job(job):
         annotations = pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
         if annotations:
             deps.locks.release_and_annotate(snapshot.slot, annotations)
@@ -281,8 +302,8 @@ def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, j
 def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report the wait of a pending claim whose machine is already on.
 
-    An earlier power-off command may still take effect even though its Job is gone. The claim waits for the duration of
-    the `lock_timeout` setting to rule that out. Then it waits while another operation holds the slot lock.
+    An earlier power-off command may still take effect even though its Job is gone. The claim waits to rule that out.
+    Then it waits while another operation holds the slot lock.
     """
     claim = snapshot.owning_claim
     # A committed claim has the operator's finalizer, so it is already past both waits.

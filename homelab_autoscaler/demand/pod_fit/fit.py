@@ -17,8 +17,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.core import Taint
-    from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs, TaintToleration
+    from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
     from homelab_autoscaler.demand.pod_fit.selectors import NodeRule
+    from homelab_autoscaler.slot.tolerations import TaintToleration
 
 
 @dataclass(frozen=True, slots=True)

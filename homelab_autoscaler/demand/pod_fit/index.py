@@ -17,8 +17,9 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 
     from homelab_autoscaler.demand.pod_fit.fit import Room
-    from homelab_autoscaler.demand.pod_fit.needs import Needs, TaintToleration
+    from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Requirement, Term
+    from homelab_autoscaler.slot.tolerations import TaintToleration
 
 NodeSet: TypeAlias = int
 K = TypeVar("K", bound="Hashable")

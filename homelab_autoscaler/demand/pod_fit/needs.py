@@ -19,11 +19,11 @@ from homelab_autoscaler.demand.pod_fit.selectors import (
     matches,
     node_terms,
 )
+from homelab_autoscaler.slot.tolerations import TaintToleration, parse_tolerations
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from homelab_api.core import Taint
     from homelab_api.core.scheduling import (
         ContainerAllocation,
         PodAffinityTerm,
@@ -40,22 +40,6 @@ _NAMESPACE_NAME_LABEL: Final = "kubernetes.io/metadata.name"
 _NO_POD: Final[Term] = (Requirement(NAMESPACE, "In"),)
 _SELECTOR_MISMATCH: Final = Rejection(RejectionCause.LABELS, "does not match the pod's node selector")
 _AFFINITY_MISMATCH: Final = Rejection(RejectionCause.LABELS, "does not match the pod's node affinity")
-
-
-class TaintToleration(NamedTuple):
-    """A toleration. An empty key or effect matches every key or effect, and the value None matches every value."""
-
-    key: str
-    value: str | None = None
-    effect: str = ""
-
-    def tolerates(self, taint: Taint) -> bool:
-        """Return whether the toleration matches the taint."""
-        return (
-            self.key in {"", taint.key}
-            and self.effect in {"", taint.effect}
-            and self.value in {None, taint.value or ""}
-        )
 
 
 class HostPort(NamedTuple):
@@ -148,10 +132,7 @@ def read_needs(metadata: ObjectMeta, spec: SchedulingSpec, status: SchedulingSta
     return Needs(
         requests=_pod_requests(spec, status),
         rules=tuple(rules),
-        tolerations=tuple(
-            TaintToleration(entry.key, entry.value if entry.operator in {"", "Equal"} else None, entry.effect)
-            for entry in spec.tolerations
-        ),
+        tolerations=parse_tolerations(spec.tolerations),
         host_ports=tuple(
             HostPort(number, port.protocol, port.host_ip or _ALL_ADDRESSES)
             for container in running

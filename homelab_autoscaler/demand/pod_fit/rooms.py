@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.core import Taint
 from homelab_api.quantity import valid_quantities
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.demand.pod_fit.fit import Room, why_unfit
@@ -17,18 +16,16 @@ from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, DEFAULT_PODS, permanent_taints
 from homelab_autoscaler.slot.remembered_node import LABEL, RESOURCE, RememberedNode
+from homelab_autoscaler.slot.tolerations import CORDON, DRAIN_TAINTS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from homelab_api.core import CoreNode
+    from homelab_api.core import CoreNode, Taint
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 
-_CORDON: Final = Taint(key=names.TAINT_UNSCHEDULABLE, effect="NoSchedule")
-DRAIN_TAINTS: Final = (Taint(key=names.TAINT_DRAINING, effect="NoSchedule"), _CORDON)
-"""The taints of a node while the operator drains it."""
 _UNKNOWN_DISK: Final = {"ephemeral-storage": "1Ei"}
 """Every node has a disk, but users rarely configure its size."""
 
@@ -49,7 +46,7 @@ def current_rooms(nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict
         needs_by_node[pod.occupied_node].append(pod.needs)
     rooms = {}
     for node in nodes:
-        taints, needs = [*node.spec.taints, *([_CORDON] if node.spec.unschedulable else [])], needs_by_node[node.name]
+        taints, needs = [*node.spec.taints, *([CORDON] if node.spec.unschedulable else [])], needs_by_node[node.name]
         rooms[node.name] = replace(
             make_room(node.name, node.metadata.labels, taints, node.status.allocatable).with_pods(needs),
             has_unreadable_pod=any(entry.problem for entry in needs),
@@ -147,7 +144,7 @@ def _expected_labels(slot: Node, group: Group, node: CoreNode | None, known: Rem
 def _expected_taints(slot: Node, group: Group, node: CoreNode | None, known: RememberedNode | None) -> list[Taint]:
     taints = permanent_taints(group, [slot], known.taints if known else None)
     if node is not None and has_foreign_cordon(node):
-        taints.append(_CORDON)  # The readiness gate removes any other cordon.
+        taints.append(CORDON)  # The readiness gate removes any other cordon.
     return taints
 
 

@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 from homelab_api.meta import abbreviate
 from homelab_autoscaler.demand.pod_fit.fit import why_excluded
 from homelab_autoscaler.demand.pod_fit.index import LabelIndex, group_nodes, members, union
-from homelab_autoscaler.demand.pod_fit.needs import Needs, TaintToleration
+from homelab_autoscaler.demand.pod_fit.needs import Needs
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.selectors import NAMESPACE
+from homelab_autoscaler.slot.tolerations import TaintToleration
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Taint
 from homelab_autoscaler.demand.pod_fit.fit import why_excluded
-from homelab_autoscaler.demand.pod_fit.needs import TaintToleration
-from homelab_autoscaler.demand.pod_fit.rooms import DRAIN_TAINTS, current_rooms
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.usage import is_workload
+from homelab_autoscaler.slot.tolerations import DRAIN_TAINTS, TaintToleration
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

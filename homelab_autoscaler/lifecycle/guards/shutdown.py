@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
-from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle import events, missing_kubelet, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
@@ -15,7 +14,6 @@ from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested, is_kill_switch_on
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.future_times import is_far_ahead
@@ -26,6 +24,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+_INHIBITOR_RETRY_SECONDS: Final = 300
 
 
 def still_requested(inputs: GuardInput) -> Blocked | None:
@@ -111,12 +111,12 @@ def kubelet_missing(inputs: GuardInput) -> Blocked | None:
 
 def recovering(inputs: GuardInput) -> Blocked | None:
     """Once mains power is back, a machine that is on or may be booting waits for its pool to resume and claim it."""
-    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    snapshot = inputs.snapshot
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
     resumed_at = None if snapshot.keep_off else snapshot.unclaimed_since_resume
     if not (is_recovering or resumed_at) or snapshot.slot.deleting:
         return None
-    if (claim and demands_power_off(claim)) or is_kill_switch_on(snapshot) or is_force_requested(snapshot):
+    if power_on.is_power_off_demanded(snapshot):
         return None
     if resumed_at is not None:
         # The sources cannot ask during a freeze or while the operator is down.
@@ -206,6 +206,18 @@ def protected_node(inputs: GuardInput) -> Blocked | None:
         condition_type=SlotCondition.PROTECTED,
         warning=events.NODE_PROTECTED,
     )
+
+
+def retry_backoff(inputs: GuardInput) -> Blocked | None:
+    """Wait before repeating a Job that changed nothing. A request can take the machine back in the meantime."""
+    snapshot, record = inputs.snapshot, inputs.snapshot.shutdown_record
+    refused_at = snapshot.takeover.refused_at
+    if refused_at is None or not snapshot.is_kubelet_running:
+        return None
+    seconds = _INHIBITOR_RETRY_SECONDS if record.inhibited and not snapshot.is_shed else inputs.settings.power_off_wait
+    until = refused_at + timedelta(seconds=seconds)
+    message = f"the shutdown is retried after {format_time(until)} ({record.last_error or 'its Job did not run'})"
+    return Blocked("ShutdownRefused", message, until) if refused_at <= snapshot.now < until else None
 
 
 def flapping(inputs: GuardInput) -> Blocked | None:

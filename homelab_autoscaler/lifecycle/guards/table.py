@@ -78,6 +78,7 @@ GUARDS: Final = (
     Guard(shutdown.wrong_machine, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(common.shared_device, BOTH, when_shed=KEEPS_CLAIM),
     Guard(shutdown.protected_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
+    Guard(shutdown.retry_backoff, SHUTDOWN, stops_unsuspended_job=False),
     Guard(shutdown.flapping, SHUTDOWN, when_shed=SKIPPED),
     Guard(shutdown.attempts_exhausted, SHUTDOWN, when_shed=SKIPPED),
     Guard(common.locked, BOTH, stops_unsuspended_job=False),

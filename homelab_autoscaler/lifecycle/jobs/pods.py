@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.lifecycle.jobs.client import is_controlled_by, job_timeout_start, runs_power_driver
+from homelab_autoscaler.lifecycle.jobs.spec import BEFORE_CONTAINER
 from homelab_autoscaler.power.request import CONTAINER
 from homelab_autoscaler.power.result import NOTHING_SENT_CODES, ExitCode, OnOrOff, PowerResult
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, get_or_none, reread
@@ -62,16 +63,18 @@ class _PodObservation:
         may_have_started: A container started, or the pod's Node was not Ready and its status cannot be trusted.
         status_is_final: When last seen, the pod had finished or could no longer start a container unnoticed.
         driver_exit: How its power driver exited, if it has one.
+        has_hook: It has a `before` container. The driver's result proves nothing about that container.
     """
 
     may_have_started: bool = False
     status_is_final: bool = False
     driver_exit: DriverExit | None = None
+    has_hook: bool = False
 
     @property
     def may_have_sent_command(self) -> bool:
         if self.driver_exit is not None and self.driver_exit.sent_nothing:
-            return False
+            return self.has_hook
         return self.may_have_started
 
 
@@ -203,6 +206,7 @@ class JobPodInspector:
                     may_have_started=previous.may_have_started or pod.ever_ran or not is_status_trusted,
                     status_is_final=_is_status_final(pod, self.pod_timeout),
                     driver_exit=read_driver_exit(job, pod) or previous.driver_exit,
+                    has_hook=any(entry.name == BEFORE_CONTAINER for entry in pod.spec.init_containers),
                 )
                 # Keep the earlier problem for a terminating pod, whose status soon shows only that it was killed.
                 # Clear it if the pod has started and no longer shows a problem.
@@ -258,11 +262,11 @@ class JobPodInspector:
         results = [pod.driver_exit for pod in self._observe(job).pods.values()]
         return next((result for result in results if result is not None), None)
 
-    def was_unreachable(self, job: Job) -> bool:
-        """Return whether the Job's power driver could not reach its target. Call `run_status` first."""
+    def exited_with(self, job: Job, code: ExitCode) -> bool:
+        """Return whether the Job's power driver exited with this code. Call `run_status` first."""
         with self._lock:
             results = [pod.driver_exit for pod in self._observations.get(job.uid, _JobObservation()).pods.values()]
-        return bool(results) and all(result is not None and result.unreachable for result in results)
+        return bool(results) and all(result is not None and result.code == code for result in results)
 
     def _classify(self, job: Job, observation: _JobObservation) -> RunStatus:
         if any(pod.may_have_sent_command for pod in observation.pods.values()):
@@ -271,7 +275,8 @@ class JobPodInspector:
             return RunStatus.NEVER_RAN if self._never_had_pod(job) else RunStatus.MAY_HAVE_RUN
         if observation.unfinished_pods:
             return RunStatus.UNDETERMINED
-        if all(pod.status_is_final for pod in observation.pods.values()):
+        has_seen_all = len(observation.pods) >= (job.status.failed or 0)
+        if has_seen_all and all(pod.status_is_final for pod in observation.pods.values()):
             return RunStatus.NEVER_RAN
         return RunStatus.MAY_HAVE_RUN
 

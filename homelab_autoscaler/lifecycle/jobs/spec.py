@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 _DEFAULT_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
 """Default resources. A pod without any is evicted first and is rejected by a ResourceQuota."""
 _NONROOT_UID: Final = 65532
-_BEFORE_CONTAINER: Final = "before"
+BEFORE_CONTAINER: Final = "before"
 _AFTER_CONTAINER: Final = "after"
 _MAX_EXCLUDED_NODES: Final = 256
 _NODE_NAME_PATTERN: Final = re.compile(DNS_SUBDOMAIN_PATTERN)
@@ -157,7 +157,7 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
         volumes += configure_driver_container(container, command.request, used_names)
     init_containers, containers = [], [container]
     if command.before is not None:
-        init_containers = [_container(_BEFORE_CONTAINER, command.before, job_env)]
+        init_containers = [_container(BEFORE_CONTAINER, command.before, job_env)]
     if command.after is not None:
         # Regular containers run in parallel, so the power command becomes an init container.
         init_containers, containers = [container], [_container(_AFTER_CONTAINER, command.after, job_env)]

@@ -24,6 +24,7 @@ from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
 
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 log = structlog.get_logger(__name__)
 
@@ -60,9 +62,13 @@ def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
     job = _find_unsuspended_job(uncached)
     if job is None:
         return
+
+    def store(record: ShutdownRecord) -> None:
+        patch_metadata(deps.client, uncached.slot, {"annotations": record.to_annotation()})
+
     is_shutdown = job_type(job) == names.JOB_TYPE_SHUTDOWN
     reason = _guard_message(deps.operator, deps.settings, uncached, job)
-    if not reason and is_shutdown and deps.drainer.step(uncached, already_reported=True) is not None:
+    if not reason and is_shutdown and deps.drainer.step(uncached, store, already_reported=True) is not None:
         reason = f"node {uncached.node_name} is no longer drained"
     if not reason or deps.pods.has_command_begun(job):
         return

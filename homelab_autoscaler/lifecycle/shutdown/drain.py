@@ -8,14 +8,13 @@ API denials and manual changes to the Node cannot postpone its timeout. See docs
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time, join_first
 from homelab_api.v2alpha1 import OnDrainTimeout, SlotCondition
-from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import retry_delay
 from homelab_autoscaler.lifecycle.node.patches import (
@@ -27,8 +26,11 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     current_drain_start,
     drain_deadline,
     effective_drain_spec,
+    find_evicted_once,
+    find_replacements,
     forces_on_timeout,
     is_ignored_replacement,
+    is_kill_switch_on,
     pods_to_wait_for,
     shed_drain_timeout,
     skips_waits,
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import EventRecorder
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 _PODS_NOT_EVICTED: Final = "PodsNotEvicted"
 _MAX_LISTED: Final = 3
@@ -120,6 +123,7 @@ class ShutdownDrainer:
     def step(
         self,
         snapshot: SlotSnapshot,
+        store: Callable[[ShutdownRecord], object],
         *,
         already_reported: bool = False,
         find_objection: Callable[[], DrainWait | None] = lambda: None,
@@ -128,6 +132,7 @@ class ShutdownDrainer:
 
         Args:
             snapshot: The slot's snapshot, with the latest shutdown record.
+            store: Writes a changed shutdown record.
             already_reported: An earlier step finished the drain and has reported the pods that remained.
             find_objection: Called after the cordon and before any eviction. If it returns a wait, no pod is evicted.
 
@@ -142,8 +147,12 @@ class ShutdownDrainer:
         if any(not pod.deleting for pod in pods) and (objection := find_objection()) is not None:
             return objection
         errors = [error for error in (cordon_error, list_error) if error]
-        forced_at = snapshot.shutdown_record.drain_forced_at
-        if forced_at is not None:
+        record, evicted_once = snapshot.shutdown_record, find_evicted_once(snapshot, pods, started_at)
+        if evicted_once != record.evicted_once:
+            store(replace(record, evicted_once=evicted_once))
+        replacements = find_replacements(pods, evicted_once)
+        if (forced_at := record.drain_forced_at) is not None:
+            pods = [pod for pod in pods if pod.uid not in replacements]
             problems = [*errors, *self._evictor.force(snapshot.node_name, pods)]
             if already_reported:
                 return None
@@ -160,7 +169,7 @@ class ShutdownDrainer:
             # Evict nothing from a schedulable Node. Replacement pods could be scheduled back onto it.
             reason = events.CORDON_DENIED if cordon_error else _PODS_NOT_EVICTED
             return self._wait(snapshot, reason, errors, is_lasting=is_denied or timed_out or bool(list_error))
-        progress = self._evictor.step(snapshot.node_name, awaited, started_at)
+        progress = self._evictor.step(snapshot.node_name, awaited, started_at, replacements)
         # A denial usually lasts until a user acts, and so does an obstacle that has outlasted the timeout.
         is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
         problems = [*errors, *progress.blocking_pods]
@@ -194,11 +203,11 @@ class ShutdownDrainer:
                 if forces
                 else "the machine stays on while pods remain"
             )
-            outlook = f"The drain times out at {format_time(deadline)}. After that, {action}"
+            outlook = f"The drain times out at {format_time(deadline)}. After that, {action}{_cancel_hint(snapshot)}"
         else:
             reason = events.DRAIN_TIMED_OUT
             outlook = (
-                "The machine stays on until the node is drained. To power it off anyway, run "
+                f"The machine stays on until the node is drained{_cancel_hint(snapshot)}. To power it off anyway, run "
                 f"`homelab-autoscaler unclaim {snapshot.slot.name} --force`"
             )
         if not problems:
@@ -267,8 +276,7 @@ class ShutdownDrainer:
             if error is None:
                 if was_uncordoned and node.spec.unschedulable:
                     message = f"node {node.name} was uncordoned during its drain, so the operator cordoned it again"
-                    if snapshot.owning_claim is None or not demands_power_off(snapshot.owning_claim):
-                        message += f". To keep the machine on, run `homelab-autoscaler claim {snapshot.slot.name}`"
+                    message += _cancel_hint(snapshot)
                     self._recorder.event(snapshot.slot, "Warning", events.CORDON_RESTORED, message)
                 break  # The fallbacks are only for denials.
             first_error = first_error or error
@@ -278,3 +286,14 @@ class ShutdownDrainer:
             return "", False
         cause = first_error.message if first_error else "a webhook or another controller reverts the cordon"
         return f"cannot cordon node {node.name}: {cause}", first_error is not None and first_error.refused
+
+
+def _cancel_hint(snapshot: SlotSnapshot) -> str:
+    """Return a period and the sentence on how to cancel the shutdown, or "" if no command cancels it."""
+    name = snapshot.slot.name
+    if snapshot.is_shed or snapshot.slot.deleting or is_kill_switch_on(snapshot):
+        return ""
+    hint = f". To cancel the shutdown, run `homelab-autoscaler claim {name}`"
+    if snapshot.keep_off:
+        hint += f". To let pods and schedules cancel it, run `homelab-autoscaler keep-off {name} --undo`"
+    return hint

@@ -7,16 +7,18 @@ machine on for as long as it takes. See docs/design/crash-safety.md.
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason, UpsState
-from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_as_unneeded
-from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
+from homelab_autoscaler.claim.takeover import Cause, Stage, Taker
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
+from homelab_autoscaler.lifecycle.node.patches import drain_taint_time, is_unschedulable
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
-from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule, is_on_demand_outside_windows
+from homelab_autoscaler.lifecycle.slot_objects import effective_schedule, is_on_demand_outside_windows
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
+from homelab_autoscaler.slot.moved_pods import owner_uid
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.tolerations import describe_drain_toleration, parse_tolerations
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -24,6 +26,9 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Pod
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+_MAX_EVICTED_ONCE: Final = 500
+"""Enough UIDs for the pods of a full node and their controllers."""
 
 
 def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
@@ -63,7 +68,7 @@ def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
 
 def effective_drain_spec(snapshot: SlotSnapshot) -> Drain:
     """Return the pool's drain settings, changed by the claim's timeout and by the cases that always force."""
-    if _is_emergency(snapshot) or is_force_requested(snapshot):
+    if is_kill_switch_on(snapshot) or snapshot.takeover.is_forced:
         return Drain(timeout=timedelta(), on_timeout=OnDrainTimeout.FORCE)
     if (timeout := shed_drain_timeout(snapshot)) is not None:
         return Drain(timeout=timeout, on_timeout=OnDrainTimeout.FORCE)
@@ -100,15 +105,51 @@ def is_ignored_replacement(snapshot: SlotSnapshot, pod: Pod) -> bool:
 
     Like a DaemonSet's pod, it would come back after each eviction, so the drain leaves it alone.
     """
-    started_at = current_drain_start(snapshot) if _is_unneeded(snapshot) else None
+    started_at = current_drain_start(snapshot) if is_cancelled_if_stuck(snapshot) else None
     return started_at is not None and is_ignored(pod, snapshot.group) and pod.was_scheduled_after(started_at)
+
+
+def find_evicted_once(snapshot: SlotSnapshot, pods: Sequence[Pod], started_at: datetime) -> tuple[str, ...]:
+    """Return `ShutdownRecord.evicted_once` with the pods that tolerate the drain, or have arrived during it."""
+    # A pod that has arrived on a schedulable Node does not show that its replacement would.
+    is_cordoned = snapshot.node is not None and is_unschedulable(snapshot.node)
+    known = snapshot.shutdown_record.evicted_once if is_cordoned or not snapshot.needs_drain else ()
+    uids = dict.fromkeys(known)
+    for pod in pods:
+        owner = pod.metadata.controller_owner()
+        may_return = drain_toleration(pod) or (is_cordoned and _is_created_since(pod, started_at))
+        if may_return and owner is not None and not pod.deleting and owner_uid(pod) not in known:
+            siblings = (other.uid for other in pods if owner_uid(other) == owner_uid(pod))
+            uids |= dict.fromkeys((*siblings, owner_uid(pod)))
+    return tuple(uids)[:_MAX_EVICTED_ONCE]
+
+
+def find_replacements(pods: Sequence[Pod], evicted_once: Sequence[str]) -> dict[str, str]:
+    """Return why each replacement is not evicted, by UID. Evicting it again and again would never end the drain."""
+    returned = (pod for pod in pods if owner_uid(pod) in evicted_once and pod.uid not in evicted_once)
+    return {pod.uid: describe_return(pod) for pod in returned if not pod.deleting}
+
+
+def describe_return(pod: Pod) -> str:
+    """Return why the cordon has not kept this pod away."""
+    cause = f"its {toleration}" if (toleration := drain_toleration(pod)) else "a setting such as spec.nodeName"
+    return f"it came back to the cordoned node because of {cause}"
+
+
+def drain_toleration(pod: Pod) -> str:
+    """Describe the toleration that lets the pod onto a node during its drain, or return ""."""
+    return describe_drain_toleration(parse_tolerations(pod.spec.tolerations))
+
+
+def _is_created_since(pod: Pod, at: datetime) -> bool:
+    return (pod.metadata.creation_timestamp or at) >= at
 
 
 def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> bool:
     """Return whether the drain is forced at its timeout. `pods` are the remaining pods, or None if they are unknown."""
-    if _is_emergency(snapshot) or is_force_requested(snapshot) or shed_drain_timeout(snapshot) is not None:
+    if is_kill_switch_on(snapshot) or snapshot.takeover.is_forced or shed_drain_timeout(snapshot) is not None:
         return True
-    if _is_unneeded(snapshot) and (pods is None or any(map(is_instance_manager, pods))):
+    if is_cancelled_if_stuck(snapshot) and (pods is None or any(map(is_instance_manager, pods))):
         return False  # The machine may have the last replica of a Longhorn volume. The release is given up instead.
     if _pool_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE:
         return True
@@ -119,7 +160,7 @@ def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> boo
 
 def skips_waits(snapshot: SlotSnapshot) -> bool:
     """Return whether the power-off waits neither for deleted pods to exit nor for volumes to detach."""
-    if not snapshot.needs_drain or _is_emergency(snapshot):
+    if not snapshot.needs_drain or is_kill_switch_on(snapshot):
         return True
     if (timeout := shed_drain_timeout(snapshot)) is not None:
         return timeout == timedelta()
@@ -134,35 +175,25 @@ def shed_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
     return cut.drain_timeout if cut and is_shedding else None
 
 
-def _is_unneeded(snapshot: SlotSnapshot) -> bool:
-    claim, on_demand = snapshot.owning_claim, is_on_demand_outside_windows(snapshot.schedules)
-    return claim is not None and is_released_as_unneeded(claim, snapshot.group, on_demand_outside_windows=on_demand)
+def is_cancelled_if_stuck(snapshot: SlotSnapshot) -> bool:
+    """Return whether wake on demand takes the machine back if its drain makes no progress."""
+    claim, group, takeover = snapshot.owning_claim, snapshot.group, snapshot.takeover
+    if claim is None or not claim.deleting or takeover.taker(Stage.STUCK) is not Taker.OPERATOR:
+        return False
+    is_closed = end_reason(claim) is Reason.SCHEDULE_ENDED and not is_on_demand_outside_windows(snapshot.schedules)
+    return takeover.cause is Cause.IDLE or (
+        group is not None and group.spec.wake_on_demand is not None and not is_closed
+    )
 
 
 def _pool_drain_spec(snapshot: SlotSnapshot) -> Drain:
     return snapshot.group.spec.drain if snapshot.group else Drain()
 
 
-def _is_emergency(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine must be powered off immediately, whatever runs on it."""
-    claim = snapshot.owning_claim
-    if claim is not None and claim.deleting and end_reason(claim) is Reason.KILL_SWITCH:
-        return True
-    return is_kill_switch_on(snapshot)  # It also ends a drain that began for another reason.
-
-
 def is_kill_switch_on(snapshot: SlotSnapshot) -> bool:
     """Return whether the kill switch of the slot's schedule is on."""
     schedule = effective_schedule(snapshot.schedules)
     return schedule is not None and schedule.spec.kill_switch
-
-
-def is_force_requested(snapshot: SlotSnapshot) -> bool:
-    """Return whether a user has run `unclaim --force` for this shutdown."""
-    claim, job_name = snapshot.owning_claim, snapshot.shutdown_record.job_name
-    if claim is not None:
-        return claim.metadata.annotations.get(names.ANNOTATION_FORCE_DRAIN) == "true"
-    return bool(job_name) and snapshot.slot.metadata.annotations.get(names.ANNOTATION_FORCE_DRAIN) == job_name
 
 
 def _failed_boot_at(snapshot: SlotSnapshot) -> datetime | None:

@@ -23,7 +23,7 @@ from homelab_api.meta import format_time
 from homelab_autoscaler.runtime import ApiError, ConflictError, IncompleteListError, NotFoundError, TooManyRequestsError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from datetime import datetime
 
     from homelab_api.core import CoreNode
@@ -154,13 +154,16 @@ class PodEvictor:
         pods, incomplete = list_unfinished_pods(self._client, node_name, resume=resume)
         return sorted(filter(must_go, pods), key=lambda pod: (pod.namespace, pod.name)), incomplete
 
-    def step(self, node_name: str, remaining: Sequence[Pod], started_at: datetime) -> EvictionProgress:
+    def step(
+        self, node_name: str, remaining: Sequence[Pod], started_at: datetime, kept: Mapping[str, str]
+    ) -> EvictionProgress:
         """Evict as many pods as the time limit of one step allows.
 
         Args:
             node_name: The Node of the pods.
             remaining: The pods to evict. There is at least one.
             started_at: When the drain began.
+            kept: The reason for each of those pods that must not be evicted, by UID.
         """
         if self._is_protected(node_name):
             return EvictionProgress(blocking_pods=(_PROTECTED,), all_denied=True)
@@ -173,7 +176,8 @@ class PodEvictor:
         for pod in [*remaining[offset:], *remaining[:offset]]:
             if self._clock.monotonic() >= step_deadline:
                 break
-            blocker = self._check_terminating(pod) if pod.deleting else self._evict(pod)
+            blocker = _PodBlocker(kept[pod.uid]) if pod.uid in kept else None
+            blocker = blocker or (self._check_terminating(pod) if pod.deleting else self._evict(pod))
             if blocker is None:
                 continue
             blocking.append(f"{pod.namespace}/{pod.name}: {blocker.reason}")

@@ -111,6 +111,8 @@ def lock_slot(ctx: TransitionContext) -> None:
         sequence = shutdown_sequence(ctx.slot) + 1
         annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] = str(sequence)
         record = _started_record(ctx, shutdown_job_name(ctx.slot, sequence))
+        if ctx.claim is None and snapshot.takeover.is_forced:
+            annotations[names.ANNOTATION_FORCE_DRAIN] = record.job_name  # The request also applies to the retry.
     if drain_start is None and snapshot.needs_drain:
         drain_start = snapshot.now.replace(microsecond=0)
     record = record.with_drain(drain_start, claim_drain_timeout(snapshot))
@@ -255,6 +257,7 @@ def _advance_drain(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait 
     snapshot = replace(snapshot, slot=ctx.slot)
     return drainer.step(
         snapshot,
+        partial(_write_record, ctx),
         already_reported=record.volume_wait_started_at is not None,
         find_objection=partial(_wait_for_successor, ctx, snapshot),
     )
@@ -316,7 +319,9 @@ def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownRecord:
     """Return the slot's shutdown record with a new shutdown started for this Job."""
     # Repeated power cuts are not flapping, so shedding restarts the count.
     window = timedelta(seconds=0 if ctx.snapshot.is_shed else ctx.deps.settings.flapping_window)
-    return ctx.snapshot.shutdown_record.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
+    record = ctx.snapshot.shutdown_record.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
+    evicted_once = record.evicted_once if current_drain_start(ctx.snapshot) else ()  # A retry continues the drain.
+    return replace(record, earlier_sent_at=ctx.snapshot.takeover.maybe_sent_at, evicted_once=evicted_once)
 
 
 def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str | None]) -> None:

@@ -21,6 +21,7 @@ from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import NotFoundError, get_or_none
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import job_slot_name
@@ -73,7 +74,8 @@ def check_finished_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> 
         events.SHUTDOWN_JOB_TIMEOUT if timed_out else events.SHUTDOWN_JOB_FAILED,
         deps.pods.failure_message(job, failure.message if failure else "", run_status),
         never_ran=run_status is RunStatus.NEVER_RAN,
-        unreachable=deps.pods.was_unreachable(job),
+        unreachable=deps.pods.exited_with(job, ExitCode.UNREACHABLE),
+        inhibited=run_status is RunStatus.NEVER_RAN and deps.pods.exited_with(job, ExitCode.INHIBITED),
         last_error=deps.pods.driver_error(job) or deps.pods.last_problem(job),
     )
 
@@ -136,7 +138,11 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     annotations: dict[str, str | None] = {}
     if record.in_progress:
         ended_record = record.ended(
-            ended_at, sent_no_command=end.never_ran, unreachable=end.unreachable, last_error=end.last_error
+            ended_at,
+            sent_no_command=end.never_ran,
+            unreachable=end.unreachable,
+            inhibited=end.inhibited,
+            last_error=end.last_error,
         )
         if renewed_at and (node := _node_of_ended_boot(ctx)):
             ended_record = ended_record.with_power_off(node, renewed_at)
@@ -172,8 +178,11 @@ def _node_of_ended_boot(ctx: TransitionContext) -> CoreNode | None:
 
 
 def report_failure(ctx: TransitionContext) -> None:
-    """Publish a warning event. The decision table requests another attempt if the machine stays on."""
-    ctx.deps.recorder.event(ctx.slot, "Warning", ctx.end.reason, ctx.end.message)
+    """Publish an event. The decision table requests another attempt if the machine stays on."""
+    if ctx.end.inhibited:
+        ctx.deps.recorder.event(ctx.slot, "Normal", events.SCALE_DOWN_DEFERRED, ctx.end.message)
+    else:
+        ctx.deps.recorder.event(ctx.slot, "Warning", ctx.end.reason, ctx.end.message)
 
 
 def unlock_and_record_lost_job(ctx: TransitionContext) -> None:

@@ -44,8 +44,7 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
     job = ctx.require_job()
     if blocked.effect is Effect.DELAY:
         delete_and_uncount_job(ctx)
-    elif blocked.effect is Effect.CANCEL:
-        ctx.deps.jobs.cancel(job)
+    elif blocked.effect is Effect.CANCEL and ctx.deps.jobs.cancel(job):  # A Job that may have run counts as lost.
         abort(ctx.deps, ctx.snapshot, blocked.message)
 
 
@@ -75,9 +74,10 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
     `reason` is the message of the event. The default states that the machine was requested again.
 
     If the uncordon is denied, the lock is still released. The readiness gate retries the uncordon and reports errors.
+    The Node also stays cordoned while the command of an earlier Job may still take effect.
     """
     uncordon_error = None
-    if snapshot.node is not None:
+    if snapshot.node is not None and snapshot.takeover.maybe_sent_at is None:
         _, uncordon_error = deps.node_writer.try_apply(snapshot.node, undrain_patch(snapshot.node))
     unlock_as_aborted(deps, snapshot)
     message = reason or f"machine {snapshot.slot.name} was claimed again"
@@ -155,7 +155,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     the uncordon or of the claim update does not stop the remaining steps.
     """
     deps.denials.record_rollback()  # Starts a backoff, or the next reconcile would repeat the shutdown immediately.
-    if snapshot.node is not None:
+    if snapshot.node is not None and snapshot.takeover.maybe_sent_at is None:
         deps.node_writer.uncordon(snapshot.node.name)
     if snapshot.owning_claim is not None:
         try:

@@ -62,31 +62,28 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
 def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Return the time until which an earlier shutdown may still take effect, or None if the claim need not wait.
 
-    That shutdown's Job may have been deleted, so there may be no trace of it. The claim therefore waits for
-    `lock_timeout`, the time after which the operator considers an unattended operation to be over.
+    A command that the slot has recorded must be outlasted. If the operator has not followed the machine since its last
+    claim, a Job may also have left no trace. The claim then waits for `lock_timeout`, the time after which the operator
+    considers an unattended operation to be over.
     """
+    until = snapshot.takeover.outlasted_at(snapshot.node, snapshot.now, settings) or snapshot.now
+    if not _is_history_known(snapshot, claim):
+        times = (*map(job_ended_at, snapshot.jobs), claim.metadata.creation_timestamp or snapshot.now)
+        timeout = timedelta(seconds=settings.lock_timeout)
+        until = max([until, *(at + timeout for at in times if at and not is_far_ahead(at, snapshot.now))])
+    return until if snapshot.now < until else None
+
+
+def _is_history_known(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the shutdown record covers every Job since the machine was powered on."""
     if source_of(claim).machine_already_running or snapshot.is_recorded_as_owners:
-        return None  # The operator has sent no power command since the machine was powered on.
+        return True  # The operator has sent no power command since then.
+    if snapshot.claimed_during_return_grace(claim):
+        return True  # No power command is sent during a reclaim.
     others = (other for other in snapshot.claims if other.uid != claim.uid)
     is_handover = claim.is_successor or unclaimed_since_resume(snapshot.slot, snapshot.group, others)
-    if snapshot.claimed_during_return_grace(claim):
-        # The owner has just returned the machine, and no power command is sent during a reclaim. Only the shutdowns
-        # that the slot recorded before the reclaim can matter.
-        wait_from = list(snapshot.shutdown_record.recent_shutdown_times)
-    elif (is_handover or _has_replaced_claim(snapshot)) and not snapshot.shutdown_record.in_progress:
-        # The operator has followed this machine throughout. Each shutdown Job was counted before it could run.
-        record = snapshot.shutdown_record
-        attempts = (other.status.last_shutdown_attempt_at for other in snapshot.claims)
-        wait_from = [at for at in (record.ended_at, record.last_attempt_at, *attempts) if at is not None]
-    else:
-        job_ends = (job_ended_at(job) for job in snapshot.jobs)
-        wait_from = [end for end in job_ends if end is not None]
-        wait_from.append(claim.metadata.creation_timestamp or snapshot.now)
-    wait_from = [at for at in wait_from if not is_far_ahead(at, snapshot.now)]
-    if not wait_from:
-        return None
-    until = max(wait_from) + timedelta(seconds=settings.lock_timeout)
-    return until if snapshot.now < until else None
+    is_followed = is_handover or snapshot.takeover.refused_at or _has_replaced_claim(snapshot)
+    return bool(is_followed) and not snapshot.shutdown_record.in_progress
 
 
 def _has_replaced_claim(snapshot: SlotSnapshot) -> bool:
@@ -118,6 +115,8 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     deps.unlaunched.discard(snapshot.key)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)
+    if snapshot.takeover.refused_at and snapshot.node is not None and not snapshot.gate_blocker(snapshot.node):
+        deps.node_writer.uncordon(snapshot.node_name)  # The readiness gate would first wait for the next heartbeat.
 
 
 def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: datetime) -> datetime:

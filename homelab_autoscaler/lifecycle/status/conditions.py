@@ -215,7 +215,7 @@ def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
         default=None,
     )
     record = snapshot.shutdown_record
-    if record.last_error and _is_last_shutdown_current(record, newest, snapshot.now):
+    if record.last_error and not record.inhibited and _is_last_shutdown_current(record, newest, snapshot.now):
         message = f"a shutdown Job failed: {record.last_error}"
         return [new_condition(SlotCondition.JOB_FAILED, True, events.SHUTDOWN_JOB_FAILED, message)]
     if newest is not None and newest.status.reason in (Reason.STARTUP_JOB_FAILED, Reason.STARTUP_JOB_TIMEOUT):

@@ -28,13 +28,15 @@ from homelab_autoscaler.claim.manual_request import carries_request, find_claim_
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
 from homelab_autoscaler.claim.sources import (
     ADOPTION,
+    MANUAL,
     ROLLOUT,
     SCHEDULE,
     awaits_power_test,
     describe_requester,
     source_of,
 )
-from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
+from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.demand.idle import stored_need
 from homelab_autoscaler.demand.idle_claims import is_released_when_idle
@@ -407,7 +409,7 @@ def _claim_action(
         description = "Power the machine on"
     elif status is DisplayStatus.KEPT_ON and snapshot.owning_claim is None:
         description = "Keep the machine on"
-    elif snapshot.owning_claim is not None and can_hand_over(snapshot.owning_claim):
+    elif Takeover(snapshot.slot, snapshot.claims).allows(MANUAL):
         description = "Stop the drain and keep the machine on"
     else:
         description = "Claim the machine again after it has been powered off"

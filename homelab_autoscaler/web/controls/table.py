@@ -13,7 +13,7 @@ from homelab_autoscaler.actions.errors import ClosedWindowError, InvalidInputErr
 from homelab_autoscaler.actions.pods import AffectedPods, find_waking_pod, pods_to_delete, pods_to_evict
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, describe_requester, source_of
-from homelab_autoscaler.claim.transitions import can_hand_over_to_user
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
@@ -127,7 +127,7 @@ _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
 
 def _claim_obstacle(machine: MachineTarget) -> str:
     objects, slot = machine.objects, machine.obj
-    holder = next((claim for claim in objects.claims if claim.active and not can_hand_over_to_user(claim)), None)
+    holder = Takeover(slot, objects.claims).claim_blocking_users
     cut = find_power_cut(objects.group)
     obstacles = (
         (not objects.has_read(NodeClaim), "has claims that cannot be read. Ask for permission to list NodeClaims"),

@@ -68,7 +68,9 @@ class ScriptRuntime:
             raise script.kubelet_error
 
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> Any:
-        del attempt, container
+        del attempt
+        if container["name"] == "before":
+            return _ScriptRun(self._clock, PowerScript(), 0)
         command, machine = _command_and_machine(pod)
         override = self.scripts.get((command, machine))
         script = override or PowerScript()

@@ -78,7 +78,7 @@ def test_every_secret_in_the_settings_is_mounted(name):
     ("power", "seconds"),
     [
         (None, 0),
-        ({"ipmi": {}}, 2700),
+        ({"ipmi": {}}, 0),
         ({"amt": {"hardAfterSeconds": 900}}, 0),  # The Job itself forces power off.
         ({"proxmox": {"hardAfterSeconds": 900}}, 1200),
         ({"shutdown": {"proxmox": {}}}, 365 * 24 * 3600 + 300),
@@ -90,3 +90,7 @@ def test_every_secret_in_the_settings_is_mounted(name):
 )
 def test_delayed_stop_is_the_longest_delay_of_the_shutdown_devices(power, seconds):
     assert delayed_stop_seconds(power and SlotPower.model_validate(power)) == seconds
+
+
+def test_bmc_of_a_power_host_may_stop_it_after_45_minutes():
+    assert delayed_stop_seconds(None, "ppc64le") == 2700

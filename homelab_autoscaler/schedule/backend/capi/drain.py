@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import VolumeAttachment
 from homelab_api.meta import join_first
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import describe_return, drain_toleration
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
 from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
 from homelab_autoscaler.runtime import ApiError
@@ -51,7 +52,10 @@ def _evict(cluster: NodeCluster, machine: Unstructured, node: CoreNode, now: dat
     # Without a kubelet, a terminating pod never disappears.
     pods = [pod for pod in remaining if _behavior(pod) != "skip" and not (node.status_unknown and is_overdue(pod, now))]
     if evictable := [pod for pod in pods if _behavior(pod) != "waitcompleted"]:
-        progress = cluster.evictor.step(node.name, evictable, machine.metadata.deletion_timestamp or now)
+        since = machine.metadata.deletion_timestamp or now
+        returned = (pod for pod in evictable if drain_toleration(pod) and pod.was_scheduled_after(since))
+        kept = {pod.uid: describe_return(pod) for pod in returned if pod.metadata.controller_owner()}
+        progress = cluster.evictor.step(node.name, evictable, since, kept)
         return join_first(progress.blocking_pods, _MAX_LISTED, "; ") or "waiting for pods to terminate"
     if pods:
         return f"waiting for pod {pods[0].namespace}/{pods[0].name} to complete"

@@ -23,7 +23,7 @@ from harness.monitors.base import (
 from harness.record import ObjectChange, PowerChange
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, ScheduledMachine
-from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.grace import DEFAULT_TIMEOUT, drain_timeout
 from homelab_autoscaler.schedule.parser import duration_or_default

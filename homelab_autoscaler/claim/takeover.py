@@ -1,0 +1,223 @@
+"""Decides who may take a machine over once its claim has ended. `RULES` is the table.
+
+Until a power-off command may have taken effect, a new request gets the running machine back. The new claim is a
+*successor*. `lifecycle/handover.py` finds the source that requests one. See docs/design/claims.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import Enum, auto
+from functools import cached_property
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.driver_catalog import delayed_stop_seconds
+from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
+from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
+from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.slot.future_times import is_far_ahead
+from homelab_autoscaler.slot.pending_shutdown import find_orphaned_shutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.claim.sources import ClaimSource
+    from homelab_autoscaler.settings import Settings
+
+
+class Cause(Enum):
+    """Why the machine is to be powered off."""
+
+    IDLE = auto()
+    """Its idle timeout has ended."""
+    ENDED = auto()
+    """Its request has ended, for example by an expiry or `unclaim`. An `ENFORCED` cause that is over also counts."""
+    DELETED = auto()
+    """A user has run `unclaim --force` or `kubectl delete nodeclaim`."""
+    ENFORCED = auto()
+    """A keep-off, a kill switch or a power cut is in effect."""
+
+
+class Stage(Enum):
+    """How far the shutdown has progressed."""
+
+    NOT_SENT = auto()
+    """No command can take effect: the node is being drained, or each Job was refused, sent nothing or was outlasted."""
+    INHIBITED = auto()
+    """Like `NOT_SENT`, and the last Job was refused because of a systemd inhibitor."""
+    STUCK = auto()
+    """Like `NOT_SENT`, and the drain makes no progress. Only `demand/stuck_drain.py` has the pods to detect this."""
+    MAYBE_SENT = auto()
+    """A Job is running, or has ended and may have sent its command. See `Takeover.outlasted_at`."""
+
+
+class Taker(Enum):
+    """Who may take the machine over."""
+
+    NOBODY = auto()
+    USER = auto()
+    ANY_REQUEST = auto()
+    """A user, a pod, a schedule or any other source."""
+    OPERATOR = auto()
+    """Any request. Without one, wake on demand claims the machine, which cancels the shutdown."""
+
+
+NOBODY, USER, ANY_REQUEST, OPERATOR = Taker
+
+# fmt: off
+_COLUMNS: Final =   (Stage.NOT_SENT, Stage.INHIBITED, Stage.STUCK, Stage.MAYBE_SENT)
+RULES: Final = {
+    Cause.IDLE:     (ANY_REQUEST,    OPERATOR,        OPERATOR,    NOBODY),
+    Cause.ENDED:    (ANY_REQUEST,    ANY_REQUEST,     OPERATOR,    NOBODY),
+    Cause.DELETED:  (USER,           USER,            USER,        NOBODY),
+    Cause.ENFORCED: (NOBODY,         NOBODY,          NOBODY,      NOBODY),
+}
+# fmt: on
+
+
+@dataclass(frozen=True)
+class Takeover:
+    """Looks a slot up in `RULES`.
+
+    Attributes:
+        slot: The slot.
+        claims: All claims that name the slot.
+        is_enforced: Whether `Cause.ENFORCED` applies. A caller that rejects each such cause itself can leave this out.
+    """
+
+    slot: Node
+    claims: Sequence[NodeClaim]
+    is_enforced: bool = False
+
+    @cached_property
+    def claim(self) -> NodeClaim | None:
+        """The claim that is active, or that may have left the machine on."""
+        claim = find_owning_claim(self.claims)
+        is_responsible = claim and claim.holds_machine and claim.status.reason is not Reason.EMERGENCY_RECLAIM
+        return claim if is_responsible else None
+
+    @cached_property
+    def _record(self) -> ShutdownRecord:
+        return ShutdownRecord.read(self.slot)
+
+    @property
+    def cause(self) -> Cause:
+        """The row of the table."""
+        claim = self.claim
+        if self.is_enforced:
+            return Cause.ENFORCED
+        # A pending shutdown without a claim means that a user has force-deleted the claim.
+        is_deleted = is_deleted_by_user(claim) if claim else find_orphaned_shutdown(self.slot, self.claims, ())
+        if is_deleted or self.is_forced:
+            return Cause.DELETED
+        return Cause.IDLE if claim and claim.deleting and end_reason(claim) is Reason.IDLE else Cause.ENDED
+
+    @property
+    def stage(self) -> Stage:
+        """The column of the table."""
+        if self._has_unrecorded_job or self.maybe_sent_at is not None:
+            return Stage.MAYBE_SENT
+        return Stage.INHIBITED if self.refused_at and self._record.inhibited else Stage.NOT_SENT
+
+    def taker(self, stage: Stage | None = None) -> Taker:
+        """Return who may take the machine over at this stage, which is the current one by default."""
+        return RULES[self.cause][_COLUMNS.index(stage or self.stage)]
+
+    def allows(self, source: ClaimSource | None = None) -> bool:
+        """Return whether this source, or every source for None, may create a successor now."""
+        claim, is_user = self.claim, source is MANUAL
+        if claim is not None and claim.wants_machine:
+            yields_to_users = source_of(claim).yields_to_users or awaits_power_test(claim)
+            return source_of(claim).is_background or (is_user and yields_to_users)
+        if not (claim and claim.active) and not (self._is_running and self._is_unclaimed_shutdown):
+            return False
+        taker = self.taker()
+        return is_user if taker is USER else taker is not NOBODY
+
+    @property
+    def claim_blocking_users(self) -> NodeClaim | None:
+        """The active claim because of which a user cannot claim the machine now, or None."""
+        return self.claim if self.claim and self.claim.active and not self.allows(MANUAL) else None
+
+    @property
+    def is_forced(self) -> bool:
+        """Whether a user has run `unclaim --force` for this shutdown."""
+        value = (self.claim or self.slot).metadata.annotations.get(names.ANNOTATION_FORCE_DRAIN)
+        if self.claim is not None:
+            return value == "true"
+        is_unfinished = self._record.in_progress or (self._is_running and self.refused_at is not None)
+        return is_unfinished and value == self._record.job_name
+
+    @property
+    def refused_at(self) -> datetime | None:
+        """When the last Job ended, if it certainly changed nothing and the machine has not been used since."""
+        at = self._record.ended_at if self._record.sent_no_command else None
+        return None if at is None or self._was_used_since(at) else at
+
+    @property
+    def maybe_sent_at(self) -> datetime | None:
+        """When the last Job ended whose command may still take effect, or None. The machine must get no pods."""
+        at = self._record.maybe_sent_at
+        return None if at is None or self._was_used_since(at) else at
+
+    def outlasted_at(self, node: CoreNode | None, now: datetime, settings: Settings) -> datetime | None:
+        """Return when that command can no longer take effect, provided that the Node stays Ready.
+
+        The result is None if there is no such command, or if the Node is not Ready.
+        """
+        sent_at, ready = self.maybe_sent_at, node.condition("Ready") if node else None
+        if sent_at is None or node is None or ready is None or ready.status != "True":
+            return None
+        ready_since = None if is_far_ahead(ready.last_transition_time, now) else ready.last_transition_time
+        device_delay = delayed_stop_seconds(self.slot.spec.power, node.metadata.labels.get(names.LABEL_ARCH, ""))
+        return max(
+            max(sent_at, ready_since or sent_at) + timedelta(seconds=settings.take_back_wait),
+            sent_at + timedelta(seconds=device_delay),
+        )
+
+    def _was_used_since(self, at: datetime) -> bool:
+        """Return whether the machine was powered on again or became ready after a shutdown Job ended at this time."""
+        for status in (claim.status for claim in self.claims):
+            # Times are whole seconds. A startup in the Job's last second followed it, unless the Job was for its claim.
+            is_restart = status.power_requested_at == at and not status.shutdown_attempts
+            if is_restart or (status.ready_at or status.power_requested_at or at) > at:
+                return True
+        power_on = PowerOnRecord.read(self.slot)
+        return power_on is not None and power_on.is_manual_since(at)
+
+    @property
+    def _is_running(self) -> bool:
+        return self.slot.status.power_state is PowerState.ON
+
+    @property
+    def _has_unrecorded_job(self) -> bool:
+        """Whether a shutdown Job was counted, which precedes its start, and the slot does not show its result yet."""
+        record, claim = self._record, self.claim
+        counted_job = claim.status.shutdown_job_name if claim else record.last_attempt_job_name
+        if not counted_job:
+            return False
+        if claim is not None and record.claim_uid != claim.uid and record.job_name:
+            return True  # The slot was read before the claim.
+        return record.in_progress and record.job_name == counted_job
+
+    @property
+    def _is_unclaimed_shutdown(self) -> bool:
+        """Whether a shutdown has begun for a machine without an active claim.
+
+        Until then, a guard may keep the machine on for another reason. The drain after a failed boot does not count,
+        because its power cycle is the retry.
+        """
+        record, claim, power_on = self._record, self.claim, PowerOnRecord.read(self.slot)
+        if record.claim_uid != (claim.uid if claim else "") or (power_on and power_on.state is PowerOnState.BY_OWNER):
+            return False
+        if record.in_progress:
+            return claim is None or claim.status.ready_at is not None
+        return record.ended_at is not None and not self._was_used_since(record.ended_at)
