@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import Node
+from homelab_api.v2alpha1 import Node, SlotPhase
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.freezes import frozen_pool_warning
 from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
@@ -31,7 +31,10 @@ def undo_keep_off(actor: Actor, slot: Node) -> Outcome:
     if find_keep_off(slot, actor.clock.now()) is None:
         return Outcome([f"{slot.name} is not kept off"])
     _store(actor, slot, value=None)
-    return Outcome([f"{slot.name} is no longer kept off"])
+    outcome = Outcome([f"{slot.name} is no longer kept off"])
+    if slot.status.phase is SlotPhase.DRAINING:
+        outcome.warn(f"the shutdown continues unless a pod or schedule requests {slot.name}, or you claim it.")
+    return outcome
 
 
 def _store(actor: Actor, slot: Node, value: str | None) -> None:

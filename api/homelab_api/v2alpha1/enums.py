@@ -163,7 +163,7 @@ class GroupHealth(StrEnum):
     HEALTHY = "healthy"
     """Every requested machine is ready or starting."""
     DEGRADED = "degraded"
-    """Some startups failed."""
+    """Some startups or shutdowns failed."""
     OFFLINE = "offline"
     """Startups failed and no machine is ready."""
     UNKNOWN = "unknown"

@@ -22,7 +22,7 @@ from homelab_autoscaler.slot.power_test import PowerTest
 pytestmark = pytest.mark.faults
 
 ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}
-PROXMOX = {"address": "https://pve:8006", "vmid": 100, "secretName": "pve", "hardAfterSeconds": 600}
+PROXMOX = {"address": "http://pve:8006", "vmid": 100, "secretName": "pve", "hardAfterSeconds": 600}
 
 
 def add_machine(cluster, slot=None, **group):

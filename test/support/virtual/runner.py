@@ -189,6 +189,12 @@ class VirtualPool(PoolClient):
             self._restart_if_killed()
             self._cluster.run(1)
 
+    def fail_shutdowns(self, code: int | None) -> None:
+        """Let shutdown Jobs exit with this code, without a command. None repairs them."""
+        self._cluster.scripts.scripts.pop(("off", MACHINE), None)
+        if code is not None:
+            self._cluster.set_power_script("off", MACHINE, commands_sent=0, code=code)
+
     def send_manual_command(self, command: str) -> None:
         """Send a manual power command to the machine."""
         self._cluster.call_in_loop(lambda: self._cluster.simulated_machine(MACHINE).command(command, "hand"))

@@ -10,6 +10,7 @@ from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.rollouts import ROLLOUT_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
+from harness.scenarios.take_back import TAKE_BACK_SCENARIOS
 from harness.scenarios.ups import UPS_SCENARIOS
 from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
 
@@ -19,6 +20,7 @@ FEATURES = {
     "sleep": SLEEP_SCENARIOS,
     "schedules": SCHEDULE_SCENARIOS,
     "idle": IDLE_SCENARIOS,
+    "take back": TAKE_BACK_SCENARIOS,
     "reclaims": RECLAIM_SCENARIOS,
     "manual power-on": MANUAL_POWER_ON_SCENARIOS,
     "ups": UPS_SCENARIOS,
