@@ -10,6 +10,13 @@ import re
 import shlex
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.power.ssh_commands import (
+    KEY_LACKS_COMMAND,
+    KEY_ONLY_POWERS_OFF,
+    KEY_REFUSAL_CODE,
+    LIST_INHIBITORS,
+)
+
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
@@ -87,15 +94,20 @@ def ssh_commands(settings: JsonObject, public_key: str) -> str:
     if powers_off:
         # The pattern matches the driver's default command. A login test or another slot's command must not power off.
         power_off = "sudo -n systemctl poweroff" if needs_sudo else "systemctl poweroff"
-        dispatch = f"case $SSH_ORIGINAL_COMMAND in *set?--?systemctl?poweroff*) exec {power_off};; esac"
-        dispatch += "; echo This key can only power off. >&2"
+        dispatch = (
+            f"case $SSH_ORIGINAL_COMMAND in *set?--?systemctl?poweroff*) {LIST_INHIBITORS}; exec {power_off};; esac"
+        )
     else:
         requested = r"\"$SSH_ORIGINAL_COMMAND\""
         dispatch = (
-            f"printf %s {requested} | sha256sum | grep -qsxFf - {_ALLOWED_COMMANDS} && exec $SHELL -c {requested}; "
-            "echo This key cannot run this command. Run homelab-autoscaler init again to allow it. >&2"
+            f"if printf %s {requested} | sha256sum | grep -qsxFf - {_ALLOWED_COMMANDS}; "
+            f"then {LIST_INHIBITORS}; exec $SHELL -c {requested}; fi"
         )
-    options = f"""restrict,command="sh -c '{dispatch}; exit 126'\""""
+    refusal = KEY_ONLY_POWERS_OFF if powers_off else KEY_LACKS_COMMAND
+    options = f"""restrict,command="sh -c '{dispatch}; echo {refusal} >&2; exit {KEY_REFUSAL_CODE}'\""""
+    key_type, key_data = public_key.split()[:2]
+    # Matches the line from any version of init, unless the user has added an option.
+    own_line = f"^restrict,command=.*{refusal} >&2; exit {KEY_REFUSAL_CODE}.. {key_type} {key_data}"
     commands = f"""\
 # Let the operator log in and only {"power the machine off" if powers_off else "run the slot's command"}.
 user={shlex.quote(user)}
@@ -103,9 +115,11 @@ key={shlex.quote(f"{options} {public_key}")}
 id "$user" >/dev/null 2>&1 || useradd --system --create-home --shell /bin/sh --password '*' "$user"
 cd "$(getent passwd "$user" | cut -d: -f6)"
 install -d -m 700 -o "$user" .ssh
+line=$(grep -sn -m 1 {shlex.quote(own_line)} .ssh/authorized_keys | cut -d: -f1)
+[ -z "$line" ] || printf '%s\\n' "$key" | sed -i -e "$line r /dev/stdin" -e "$line d" "$(realpath .ssh/authorized_keys)"
 grep -qsxF "$key" .ssh/authorized_keys || printf '\\n%s\\n' "$key" >>.ssh/authorized_keys
 chmod 600 .ssh/authorized_keys && chown "$user" .ssh/authorized_keys
-[ "$(grep -m 1 -F {shlex.quote(public_key.split()[1])} .ssh/authorized_keys)" = "$key" ] ||
+[ "$(grep -m 1 -F {shlex.quote(key_data)} .ssh/authorized_keys)" = "$key" ] ||
   echo "Warning: sshd uses an earlier line for this key in $PWD/.ssh/authorized_keys. Remove it, or use another key."
 """
     if not powers_off:

@@ -100,6 +100,12 @@ class NotSupportedError(CommandRejectedError):
     """The device does not support the command. With the `hardIfNoSoft` setting, only this error forces power off."""
 
 
+class InhibitedError(CommandRejectedError):
+    """The operating system refused the shutdown, because a program holds an inhibitor."""
+
+    code = ExitCode.INHIBITED
+
+
 class BusyError(CommandRejectedError):
     """The device is busy. The request is repeated while the Job has time."""
 

@@ -11,6 +11,7 @@ import os
 import re
 from contextlib import suppress
 from functools import partial
+from textwrap import shorten
 from typing import TYPE_CHECKING, ClassVar, Final
 
 import asyncssh
@@ -24,34 +25,29 @@ from homelab_autoscaler.power.driver import (
     DeviceState,
     Driver,
     DriverContext,
+    InhibitedError,
     SettingError,
 )
 from homelab_autoscaler.power.replies import describe_error, is_no_response
+from homelab_autoscaler.power.ssh_commands import DEFAULT_COMMAND, LIST_INHIBITORS, CommandOutput, inhibitor_type
 
 if TYPE_CHECKING:
     from homelab_autoscaler.power.transcript import Transcript
 
-_SELECT_POWER_OFF: Final = (
-    "if command -v systemctl >/dev/null; then set -- systemctl poweroff; else set -- poweroff; fi"
-)
-_POWER_OFF_COMMAND: Final = f"""sh -c '{_SELECT_POWER_OFF}; [ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'"""
-"""The default command: `systemctl poweroff`, or `poweroff` without systemd. It uses sudo unless the user is root."""
 _CONNECT_TIMEOUT: Final = 5.0
 _COMMAND_TIMEOUT: Final = 60.0
 """Seconds to wait for an exit status from the machine itself, which may power off without closing the connection."""
 _HOST_KEY_TIMEOUT: Final = 15.0
 _OTHER_HOST_KEY_TYPES: Final = "ssh-ed25519,ecdsa-sha2-nistp???,rsa-sha2-???"
 """Offered after the type of `hostKey`. Without a common type, OpenSSH closes the connection and gives no reason."""
-_NOT_RUN_CODES: Final = frozenset({126, 127})
-"""Exit codes with which a shell reports that it could not run the command."""
 _INTERRUPTED_CODES: Final = frozenset({None, 129, 137, 143, 255})
 """The ends of a command that its own shutdown can cause: no exit code, SIGHUP, SIGKILL, SIGTERM or a lost session."""
 _INTERRUPTED_TEXT: Final = re.compile("D-Bus connection terminated|Failed to wait for response: Connection reset")
 """systemctl exits with code 1 if the shutdown stops D-Bus before the reply arrives."""
-_INHIBITED_TEXT: Final = re.compile(r"inhibit(ed|or)|Call to \w+ failed: Access denied")
-"""systemctl shortens logind's error about an inhibitor to "Access denied", which a user other than root also gets."""
+_KEPT_STDOUT_BYTES: Final = 64 * 1024
 _KEPT_STDERR_BYTES: Final = 4096
 _QUOTED_STDERR_LINES: Final = 4
+_QUOTED_INHIBITORS, _INHIBITOR_LENGTH = 2, 100
 
 
 class SshDriver(Driver):
@@ -123,11 +119,16 @@ class SshDriver(Driver):
         """Run the command on the other host that controls the machine."""
         if not self._settings.other_host:
             raise SettingError("SSH can power on a machine only through another host. Set host and otherHost: true")
-        self._run(self._settings.command, is_shutdown=False)
+        self._raise_if_failed(self._run(self._settings.command))
 
     def power_off(self) -> None:
         """Run the configured command, or `poweroff` by default."""
-        self._run(self._settings.command or _POWER_OFF_COMMAND, is_shutdown=True)
+        command = self._settings.command or DEFAULT_COMMAND
+        blocked_by = None if self._settings.other_host else inhibitor_type(command)
+        output = self._run(command)
+        if self._settings.command and blocked_by and output.is_denied and not output.lists_inhibitors:
+            output = self._retry_with_inhibitor_list(command) or output
+        self._raise_if_failed(output, blocked_by)
 
     def explain_unknown_state(self) -> str:
         """Explain that the command's exit status is the only evidence."""
@@ -195,36 +196,60 @@ class SshDriver(Driver):
                 "networkPolicy.jobEgress"
             ) from error
 
-    def _run(self, command: str, *, is_shutdown: bool) -> None:
-        """Run a command.
-
-        Raises:
-            CommandRejectedError: The command did not run, or a shutdown command reported a failure.
-            CommandFailedError: A command on another host may have had an effect.
-        """
+    def _run(self, command: str) -> CommandOutput:
         connection = self._log_in()
         self.context.raise_if_stopped()
         self._command_sent = True
-        status, stderr = self._loop.run(self._execute(connection, command))
-        is_interrupted = status in _INTERRUPTED_CODES or _INTERRUPTED_TEXT.search(stderr)
-        if status == 0 or (is_interrupted and not self._settings.other_host):
+        return self._loop.run(self._execute(connection, command))
+
+    def _retry_with_inhibitor_list(self, command: str) -> CommandOutput | None:
+        """Repeat a denied command to learn the cause. Return None if the key does not allow that.
+
+        The first attempt cannot add the list, because a restricted key needs the exact command. With a forced command,
+        any session is another power-off, so this one must be refused too.
+        """
+        output = self._run(f"sh -c '{LIST_INHIBITORS}; exec {command.strip()}'")
+        if output.is_refused_by_key:
+            return None
+        if not output.is_refused:
+            raise CommandFailedError(f"{self._address} denied the command, but not its retry. Check the machine")
+        return output
+
+    def _raise_if_failed(self, output: CommandOutput, blocked_by: str | None = None) -> None:
+        """Return if the command succeeded, or if its own shutdown may have ended it.
+
+        Args:
+            output: The result of the command.
+            blocked_by: The command's `inhibitor_type`. Without one, it may have done anything before it failed.
+
+        Raises:
+            CommandRejectedError: The command provably had no effect.
+            CommandFailedError: The command may have had an effect.
+        """
+        is_refused = output.is_refused_by_key or (blocked_by is not None and output.is_refused)
+        is_interrupted = output.status in _INTERRUPTED_CODES or _INTERRUPTED_TEXT.search(output.stderr)
+        if output.status == 0 or (is_interrupted and not is_refused and not self._settings.other_host):
             return
-        ending = "returned no exit code" if status is None else f"exited with code {status}"
-        output = self.context.quote(*stderr.splitlines()[-_QUOTED_STDERR_LINES:])
-        detail = f"the command on {self._address} {ending}{output}"
-        # A startup command may fail after it has powered the machine on, which then still needs a shutdown.
-        if is_interrupted or not (is_shutdown or status in _NOT_RUN_CODES):
+        ending = "returned no exit code" if output.status is None else f"exited with code {output.status}"
+        quoted = self.context.quote(*output.stderr.splitlines()[-_QUOTED_STDERR_LINES:])
+        detail = f"the command on {self._address} {ending}{quoted}"
+        if not is_refused:
             raise CommandFailedError(f"{detail}. Run it on that host to see its output")
         self._command_sent = False
-        if _INHIBITED_TEXT.search(stderr):
+        if blocked_by and (inhibitors := output.blocking_inhibitors(blocked_by)):
+            texts = (
+                shorten(text, _INHIBITOR_LENGTH, placeholder="", break_on_hyphens=False, break_long_words=False)
+                for text in inhibitors[:_QUOTED_INHIBITORS]
+            )
+            raise InhibitedError(f"a systemd inhibitor blocks {blocked_by}{self.context.quote(*texts)}")
+        if output.is_denied and not output.lists_inhibitors:
             raise CommandRejectedError(
-                f"{detail}. A systemd inhibitor probably blocks it. Run `systemd-inhibit --list` on that host. If it "
-                "lists no blocking inhibitor, check that the command runs as root"
+                f"{detail}. Check `systemd-inhibit --list` on that host, and that the command runs as root. To let "
+                "this key report inhibitors, run `homelab-autoscaler init` and its script again"
             )
         raise CommandRejectedError(f"{detail}. Check the command, and the sudo rules of {self._settings.user}")
 
-    async def _execute(self, connection: asyncssh.SSHClientConnection, command: str) -> tuple[int | None, str]:
-        """Return the exit status of a command, or None if it has none, and the end of its stderr."""
+    async def _execute(self, connection: asyncssh.SSHClientConnection, command: str) -> CommandOutput:
         try:
             async with asyncio.timeout(self.context.request_timeout()):
                 channel, session = await connection.create_session(_Session, command, encoding=None)
@@ -233,8 +258,12 @@ class SshDriver(Driver):
                 "the login succeeded, but the host did not acknowledge the command. Check the machine"
             ) from error
         except asyncssh.ChannelOpenError as error:
-            if error.code == asyncssh.OPEN_REQUEST_SESSION_FAILED and connection.is_closed():
-                return None, ""  # The shutdown closed the connection before the command was acknowledged.
+            if error.code == asyncssh.OPEN_REQUEST_SESSION_FAILED:
+                if connection.is_closed():
+                    return CommandOutput(None)  # The shutdown may have closed it before the command was acknowledged.
+                raise CommandFailedError(
+                    f"{self._address} did not acknowledge the command. Check its sshd log"
+                ) from None
             self._command_sent = False
             if connection.is_closed():
                 raise ConnectError(f"{self._address} closed the connection. Check its sshd log") from None
@@ -242,7 +271,7 @@ class SshDriver(Driver):
                 f"{self._address} denied a session for {self._settings.user}. Check its sshd log"
             ) from None
         except (asyncssh.Error, OSError):
-            return None, ""
+            return CommandOutput(None)
         # A command on another host may wait for the machine, and nothing has to be read after it.
         time_left = self.context.deadline - self.context.clock.monotonic()
         timeout = time_left if self._settings.other_host else min(_COMMAND_TIMEOUT, self.context.request_timeout())
@@ -253,7 +282,9 @@ class SshDriver(Driver):
         assert isinstance(session, _Session)
         status = channel.get_exit_status()
         # asyncssh reports -1 if a signal killed the command.
-        return None if status == -1 else status, session.stderr.decode("utf-8", "replace")
+        return CommandOutput(
+            None if status == -1 else status, session.stdout, session.stderr.decode("utf-8", "replace")
+        )
 
 
 class _LoginRecorder(asyncssh.SSHClient):
@@ -284,13 +315,15 @@ class _LoginRecorder(asyncssh.SSHClient):
 
 
 class _Session(asyncssh.SSHClientSession[bytes]):
-    """Keeps the end of a command's stderr, and discards all other output."""
+    """Keeps the end of a command's output."""
 
-    stderr = b""
+    stdout = stderr = b""
 
     def data_received(self, data: bytes, datatype: asyncssh.DataType) -> None:
         if datatype == asyncssh.EXTENDED_DATA_STDERR:
             self.stderr = (self.stderr + data)[-_KEPT_STDERR_BYTES:]
+        else:
+            self.stdout = (self.stdout + data)[-_KEPT_STDOUT_BYTES:]
 
 
 class _NoResponseError(ConnectError):

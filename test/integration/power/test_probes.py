@@ -2,7 +2,6 @@
 
 import re
 import shlex
-import subprocess
 
 import pytest
 from devices.http import Redfish
@@ -109,16 +108,8 @@ def test_key_from_init_can_only_power_off(runner, tmp_path, user):
 def test_key_from_init_runs_only_the_commands_of_the_slots(runner, tmp_path):
     start, stop = 'echo "it\'s $((1 + 1))" >>/mnt/ran', "for word in a b; do\n  echo $word >>/mnt/ran\ndone\n"
     with OpenSshMachine(tmp_path, forced_by=None) as host:
-        # The setup and sshd see a temporary directory as the home directory of root.
-        (home := tmp_path / "home").mkdir()
         for command in (start, stop, start):
-            setup = ssh_commands({"command": command}, (tmp_path / "user.pub").read_text().strip())
-            script = f"mount --bind {home} ~root\n{setup}"
-            done = subprocess.run(["unshare", "--mount", "sh", "-ec", script], check=True, capture_output=True)
-            assert done.stdout == b""
-        pid = (tmp_path / "pid").read_text().strip()
-        subprocess.run(["nsenter", "--mount", f"--target={pid}", "mount", "--bind", home, "/root"], check=True)
-        (tmp_path / "allowed").write_text((home / ".ssh/authorized_keys").read_text())
+            assert host.set_up(ssh_commands({"command": command}, (tmp_path / "user.pub").read_text().strip())) == ""
 
         for command in (start, stop):
             assert runner.switch(host, PowerAction.ON, command=command, otherHost=True) is ExitCode.DONE, (

@@ -1,5 +1,6 @@
 """A machine with a real OpenSSH server, which exits when the machine is shut down."""
 
+import json
 import subprocess
 import threading
 
@@ -12,6 +13,7 @@ _SCRIPT = """#!/bin/sh
 # Stands in for systemctl. As a forced command, it runs instead of the requested command.
 cd /mnt || exit 1
 if [ -e rejects_commands ]; then echo "sudo: a password is required" >&2; exit 1; fi
+if [ -e denies_commands ]; then echo "Call to PowerOff failed: Access denied" >&2; exit 1; fi
 echo off >> ledger
 echo "$SSH_ORIGINAL_COMMAND" >> asked
 [ -e ignores_commands ] || kill "$(cat pid)"
@@ -20,6 +22,7 @@ _ISOLATE = """
 mount --bind "$1" /mnt
 mount -t tmpfs -o mode=755 none /usr/local/bin
 cp /mnt/off.sh /usr/local/bin/systemctl
+echo 'cat /mnt/inhibitors' | install /dev/stdin /usr/local/bin/busctl
 mount -t tmpfs -o mode=755 none /etc/sudoers.d
 install -m 440 /mnt/sudoers /etc/sudoers.d/test
 sed '/^nobody:/s|[^:]*$|/bin/sh|' /etc/passwd > /mnt/passwd
@@ -93,6 +96,19 @@ class OpenSshMachine(Device):
     def run_instead(self, script):
         """Replace the shell script that runs for each command. It starts in the test's folder."""
         (self.folder / "off.sh").write_text(f"#!/bin/sh\ncd /mnt\n{script}\n")
+
+    def deny_commands(self, *inhibitors):
+        """Refuse as systemd 257 does, and let busctl list the inhibitors, each as (what, who, why, mode)."""
+        (self.folder / "denies_commands").touch()
+        reply = {"type": "a(ssssuu)", "data": [[[*inhibitor, 0, 7] for inhibitor in inhibitors]]}
+        (self.folder / "inhibitors").write_text(json.dumps(reply, separators=(",", ":")) + "\n")
+
+    def set_up(self, script):
+        """Run a script with a temporary home directory for root, use the keys it authorizes, and return its output."""
+        (self.folder / "home").mkdir(exist_ok=True)
+        script = f"mount --bind /mnt/home /root\n{script}\ncp /root/.ssh/authorized_keys /mnt/allowed"
+        pid = (self.folder / "pid").read_text().strip()
+        return subprocess.check_output(["nsenter", "--mount", f"--target={pid}", "sh", "-ec", script], text=True)
 
     def settle(self):
         if self.commands() and not (self.folder / "ignores_commands").exists():
