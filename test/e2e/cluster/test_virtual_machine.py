@@ -174,16 +174,30 @@ def test_machine_stays_off_after_graceful_node_shutdown(
 
 
 @pytest.mark.vm
-def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, cluster, guest):
+def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, cluster, guest, workload):
     init(*POWER_OFF)
-    guest.run("systemd-run --collect --unit=e2e-backup systemd-inhibit --what=shutdown --who=backup sleep 1d")
+    cluster.patch(f"{GROUPS}/{GROUP}", {"spec": {"wakeOnDemand": {"idleTimeout": "1m"}}})
+    assert unclaim(pool, guest) == "shutdown"  # The claim from init is never released as idle.
+    wake_with_pod(guest, workload)
+    pool.until_ready(guest)
+    boot = boot_id(guest)
+    inhibit = "systemd-inhibit --what=shutdown --who=backup --why=copying sleep 1d"
+    guest.run(f"systemd-run --collect --unit=e2e-backup {inhibit}")
     cluster.until("the inhibitor is active", lambda: "backup" in guest.run("systemd-inhibit --list"))
 
-    pool.delete_claim(guest)
-    cluster.until("the shutdown fails or succeeds", lambda: "inhibitor" in str(pool.slot(guest)) or not guest.is_on())
-
+    workload.set_replicas(0)
+    cluster.until(
+        "explain names the inhibitor, or the shutdown succeeds",
+        lambda: "backup: copying" in installation.command("explain", guest.name) or not guest.is_on(),
+    )
     assert qemu_state() == "running"
-    assert "inhibitor" in installation.command("explain", guest.name)
+    cluster.until("the idle release is cancelled", lambda: not guest.node()["spec"].get("unschedulable"))
+
+    workload.scale(1)
+    assert list(workload.running().values()) == [guest.node_name]
+    assert (boot_id(guest), pool.commands(guest)) == (boot, ["on"])
+
+    workload.scale(0)
     guest.run("systemctl stop e2e-backup")  # This fails unless the backup is still running.
     assert wait_until_off(pool, guest) == "shutdown"
     installation.doctor()
