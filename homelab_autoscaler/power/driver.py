@@ -161,6 +161,7 @@ class DriverContext:
         quiet_until: The monotonic time before which the step's device asked not to be contacted.
         login_secret: The name of the Secret with the login of the current step, or None.
         command_sent: Whether a command may have reached a device.
+        is_shutdown: Whether the Job powers the machine off.
         was_already_on: Whether a power-on succeeded without sending a command.
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
@@ -179,6 +180,8 @@ class DriverContext:
         self.login_secret: str | None = None
         self.command_sent = False
         self._command_delivered = False
+        self.is_shutdown = False
+        self._may_be_shutting_down = False
         self.was_already_on = False
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False
@@ -285,6 +288,11 @@ class DriverContext:
         """Record that the command was sent, so a later `SettingError` or `ConnectError` becomes `UnconfirmedError`."""
         self._command_delivered = True
 
+    def mark_possible_shutdown(self) -> None:
+        """In a shutdown Job, record that the machine may go down whatever error follows. Retries are not affected."""
+        if self.is_shutdown:
+            self.command_sent = self._may_be_shutting_down = True
+
     @contextmanager
     def sending_command(self) -> Iterator[None]:
         """Set `command_sent` for the command that the `with` block sends, unless an error proves that it had no effect.
@@ -308,7 +316,7 @@ class DriverContext:
         except PowerError as error:
             if self._command_delivered and isinstance(error, SettingError | ConnectError):
                 raise UnconfirmedError(str(error)) from error
-            self.command_sent = sent_before
+            self.command_sent = sent_before or self._may_be_shutting_down
             raise
         except Exception as error:
             raise UnconfirmedError(f"the command ended with an unexpected {type(error).__name__}") from error

@@ -350,6 +350,8 @@ class PowerSwitcher:
             context.deadline = deadline
             self._slowest_read = max(self._slowest_read, self._clock.monotonic() - started_at)
         self._observe(state)
+        if state is DeviceState.POWERING_OFF:
+            context.mark_possible_shutdown()
         context.transcript.note("state:", state)
         self._state_read_at = self._clock.monotonic()
         if state is not self._state:

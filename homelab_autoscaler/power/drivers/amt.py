@@ -52,7 +52,8 @@ _ACCEPTED: Final = frozenset({"0", "4096"})
 _NOT_SUPPORTED: Final = "1"
 _BUSY: Final = frozenset({"2", "6", "4097", "4099"})
 """AMT returns 2, "unknown error", during a KVM session and until the previous power change has finished."""
-_REJECTED: Final = {"4": "failed", "5": "invalid parameter", "4098": "timeout not supported"}
+_FAILED: Final = "4"
+_REJECTED: Final = {_FAILED: "failed", "5": "invalid parameter", "4098": "timeout not supported"}
 
 _CLOSE_SESSIONS: Final = "Close any KVM, serial or storage redirection session"
 _NO_GRACEFUL_SHUTDOWN: Final = (
@@ -134,6 +135,8 @@ class AmtDriver(Driver):
             raise NotSupportedError(f"AMT does not support the power state {state} (ReturnValue {result})")
         if result in _BUSY:
             raise BusyError(f"AMT does not allow this power change now (ReturnValue {result}). {_CLOSE_SESSIONS}")
+        if result == _FAILED:
+            self.context.mark_possible_shutdown()
         if result in _REJECTED:
             raise CommandRejectedError(
                 f"AMT rejected the command (ReturnValue {result}, {_REJECTED[result]}). See its event log"

@@ -77,7 +77,7 @@ class HomeAssistantDriver(Driver):
         if not dot:
             raise SettingError(f'entity "{self._entity}" is not a Home Assistant entity ID, such as switch.rack_1')
         token = context.header_secret(settings.secret_name or "", "token")
-        self._http = DeviceClient(settings, context, {"Authorization": f"Bearer {token}"})
+        self._http = DeviceClient(settings, context, {"Authorization": f"Bearer {token}"}, runs_scripts=True)
         self._action = HOME_ASSISTANT_ACTIONS.get(self._domain, "turn_on" if settings.toggle else None)
         """The service for both commands, or None for a switch that stays on or off."""
         self._may_use_templates = True
@@ -145,6 +145,7 @@ class HomeAssistantDriver(Driver):
     def _call(self, service: str) -> None:
         entity = self._available("entity", self._entity)
         if self._domain == "script" and entity.state == "on":  # By default, a second start would be ignored.
+            self.context.mark_possible_shutdown()
             raise BusyError(f"{self._entity} is still running. Wait for it, or stop it in Home Assistant")
         self._http.request("POST", f"/api/services/{quote(self._domain)}/{service}", {"entity_id": self._entity})
 

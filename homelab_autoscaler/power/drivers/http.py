@@ -76,7 +76,7 @@ class HttpDriver(Driver):
             headers |= basic_auth_header(self._secret("username"), self._secret("password"))
         elif settings.auth is HttpAuth.DIGEST:
             login = self._header_secret("username"), self._secret("password")
-        self._http = DeviceClient(settings, context, headers, login, weak_digest=True)
+        self._http = DeviceClient(settings, context, headers, login, weak_digest=True, runs_scripts=True)
 
     def read(self) -> DeviceState:
         """Return the state that the value in the response stands for."""

@@ -56,6 +56,7 @@ _BUSY_TEXTS: Final = ("busy", "in progress", "update mode")
 _FIRST_RESEND_AFTER: Final = 3.0
 _COMMAND_RESEND_AFTER: Final = 10.0
 _MAX_RESEND_AFTER: Final = 27.0  # Some BMCs close a session after 30 idle seconds.
+_RESEND_MARGIN: Final = 0.9  # The clock of pyghmi is coarser than ours.
 _LOGIN_PAUSES: Final = (0.0, 0.0, 0.0, 0.0, 0.0, 4.0)
 """Extra seconds for each step of a login, by attempt. The last one is for a BMC that is slow only to check a login."""
 _FAST_REPLY: Final = 0.4
@@ -224,6 +225,9 @@ class IpmiDriver(Driver):
             # A power command may have arrived even though its response did not.
             error_class = ConnectError if is_read else UnconfirmedError
             raise error_class(f"the BMC at {self._settings.address} stopped responding ({detail})")
+        # After the timeout, the BMC may have executed the first copy of the request and refused only the second.
+        if not is_read and (code == _UNSPECIFIED_ERROR or time.monotonic() - sent_at >= timeout * _RESEND_MARGIN):
+            self.context.mark_possible_shutdown()
         raise _completion_error(code, detail or hex(code), is_read=is_read)
 
 

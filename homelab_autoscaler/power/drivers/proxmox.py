@@ -183,6 +183,7 @@ class ProxmoxDriver(Driver):
         except UnconfirmedError as error:  # Proxmox also rejects commands with HTTP 500.
             _raise_if_refused(str(error), error.device_text)
             raise
+        self.context.mark_possible_shutdown()  # The error of a task does not show how far the task got.
         task_id = json_text(body, "data")
         self._task_path = self._node_path("tasks/{}", task_id) if task_id else ""
         self._task_error, self._is_shutdown_task = "", command == "shutdown"

@@ -71,6 +71,16 @@ _REDIRECT_STATUSES: Final = frozenset(
 )
 _BUSY_STATUSES: Final = frozenset({HTTPStatus.CONFLICT, HTTPStatus.LOCKED, HTTPStatus.TOO_MANY_REQUESTS})
 _UNAVAILABLE_STATUSES: Final = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.SERVICE_UNAVAILABLE})
+_NOT_HANDLED_STATUSES: Final = frozenset(
+    {
+        HTTPStatus.UNAUTHORIZED,
+        HTTPStatus.FORBIDDEN,
+        HTTPStatus.NOT_FOUND,
+        HTTPStatus.METHOD_NOT_ALLOWED,
+        HTTPStatus.TOO_MANY_REQUESTS,
+    }
+)
+"""A server sends these before it runs the handler of a request."""
 _RECORDED_HEADERS: Final = ("Server", "Content-Type", "Content-Encoding", "Location", "Retry-After", "Allow")
 
 
@@ -132,6 +142,12 @@ class _LimitedHttpsConnection(HTTPSConnection):
         except ConnectionResetError as error:  # Some old devices reject a handshake in this way.
             raise ssl.SSLEOFError from error
         self.tls_description = describe_tls(self.sock)
+
+    def send(self, data: Any) -> None:
+        try:
+            super().send(data)
+        except ssl.SSLError as error:  # A device may act on the headers, so this must not look like a failed handshake.
+            raise ConnectionAbortedError from error
 
 
 class LimitedAdapter(HTTPAdapter):
@@ -226,6 +242,7 @@ class DeviceClient:
         headers: Sent with every request, for example credentials from `context.header_secret`.
         login: User and password for a device that responds with a Digest challenge.
         weak_digest: Also answer Digest challenges that are weaker than SHA-256, for a device that only has MD5.
+        runs_scripts: A command may run a user's script, which can fail with any status after it has had an effect.
 
     Raises:
         SettingError: The Secret has no valid CA certificate.
@@ -239,12 +256,14 @@ class DeviceClient:
         login: tuple[str, str] | None = None,
         *,
         weak_digest: bool = False,
+        runs_scripts: bool = False,
     ) -> None:
         self._address = device.address.rstrip("/")
         self._context = context
         self._login = login
         self._digest: Any = None
         self._weak_digest = weak_digest
+        self._runs_scripts = runs_scripts
         user_agent = f"homelab-autoscaler ({context.job_name or 'power'})"
         self._headers = {"Accept": "application/json", "User-Agent": user_agent, **headers}
         self._handshake_fix = "Check that this port uses TLS"
@@ -336,6 +355,8 @@ class DeviceClient:
             ) from None
         if command and response.ok:
             self._context.mark_command_delivered()
+        if command and self._runs_scripts and response.status_code not in _NOT_HANDLED_STATUSES:
+            self._context.mark_possible_shutdown()
         return response
 
     def close(self) -> None:

@@ -87,7 +87,9 @@ def test_transition_that_never_ends_is_not_a_success(runner, device, actions, fe
     for action in (PowerAction.QUERY, *actions):
         for transition in ("powering_on", "powering_off"):
             device.machine.reports = [transition] * FOREVER
-            assert runner.switch(device, action) is ExitCode.REJECTED, runner.messages
+            may_shut_down = (action, transition) == (PowerAction.OFF, "powering_off")
+            expected = ExitCode.UNCONFIRMED if may_shut_down else ExitCode.REJECTED
+            assert runner.switch(device, action) is expected, runner.messages
     assert device.commands() == []
     device.machine.reports, device.machine.reports_after_command = [], [f"powering_{actions[0]}"] * FOREVER
     assert runner.switch(device, actions[0]) is ExitCode.UNCONFIRMED, runner.messages

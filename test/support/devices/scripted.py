@@ -49,11 +49,13 @@ def serving(kind, handle):
             server.shutdown()
 
 
-def ipmi_bmc(requests, code=0, power=0, login=0, *, has_version_2=True, trailer=b""):
+def ipmi_bmc(requests, code=0, power=0, login=0, *, has_version_2=True, trailer=b"", control_codes=()):
     """A BMC with only cipher suite 3 (IPMI 2.0, section 13). It answers chassis commands with `code` and `power`.
 
-    It answers the start of a login with the status `login`, followed by `trailer`.
+    It answers the start of a login with the status `login`, followed by `trailer`. `control_codes` replace `code` for
+    the first power commands, and None loses the reply.
     """
+    control_codes = iter(control_codes)
     session, zeros = {}, bytes(16)  # The BMC's random number, GUID and IV are all zero.
 
     def sign(key, data):
@@ -69,6 +71,10 @@ def ipmi_bmc(requests, code=0, power=0, login=0, *, has_version_2=True, trailer=
         data = {0x38: capabilities, 0x3B: [0, 4], 0x3C: [0]}.get(command, [code, power, 0, 0])
         if function != 6:
             requests.append((function, command, *message[6:-1]))
+        if (function, command) == (0, 2):
+            data[0] = next(control_codes, code)
+            if data[0] is None:
+                raise TimeoutError
         parts = ([0x81, (function + 1) << 2], [0x20, message[4], command, *data])
         return b"".join(bytes([*part, -sum(part) % 256]) for part in parts)
 
@@ -100,4 +106,8 @@ def ipmi_bmc(requests, code=0, power=0, login=0, *, has_version_2=True, trailer=
             return signed + sign(sign(session["key"], b"\1" * 20), signed)[:12]
         return bytes([6, kind + 1, *bytes(8), len(data), 0]) + data
 
-    return serving(socketserver.UDPServer, lambda got, client: got[1].sendto(got[0][:4] + respond(got[0]), client))
+    def handle(got, client):
+        with contextlib.suppress(TimeoutError):
+            got[1].sendto(got[0][:4] + respond(got[0]), client)
+
+    return serving(socketserver.UDPServer, handle)
