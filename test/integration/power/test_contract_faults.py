@@ -88,6 +88,7 @@ def test_transition_that_never_ends_is_not_a_success(runner, device, actions, fe
         for transition in ("powering_on", "powering_off"):
             device.machine.reports = [transition] * FOREVER
             may_shut_down = (action, transition) == (PowerAction.OFF, "powering_off")
+            may_shut_down &= device.driver != "amt"  # Its only transitions are resets, which end with power on.
             expected = ExitCode.UNCONFIRMED if may_shut_down else ExitCode.REJECTED
             assert runner.switch(device, action) is expected, runner.messages
     assert device.commands() == []
