@@ -185,13 +185,15 @@ def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, c
     guest.run(f"systemd-run --collect --unit=e2e-backup {inhibit}")
     cluster.until("the inhibitor is active", lambda: "backup" in guest.run("systemd-inhibit --list"))
 
+    events = f"/api/v1/events?fieldSelector=involvedObject.uid%3D{uid(pool.slot(guest))}"
     workload.set_replicas(0)
     cluster.until(
-        "explain names the inhibitor, or the shutdown succeeds",
-        lambda: "backup: copying" in installation.command("explain", guest.name) or not guest.is_on(),
+        "an event names the inhibitor, or the shutdown succeeds",
+        lambda: "backup: copying" in str(cluster.items(events)) or not guest.is_on(),
     )
     assert qemu_state() == "running"
     cluster.until("the idle release is cancelled", lambda: not guest.node()["spec"].get("unschedulable"))
+    assert "inhibitor" in installation.command("explain", guest.name)
 
     workload.scale(1)
     assert list(workload.running().values()) == [guest.node_name]
