@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_api.meta import JsonObject
-    from homelab_api.v2alpha1.power import SlotPower
 
 
 class SettingsCondition(NamedTuple):
@@ -67,8 +66,6 @@ PROXMOX_MAX_SHUTDOWN_SECONDS: Final = 365 * 24 * 3600
 """When Proxmox forces an HA resource off without `hardAfterSeconds`. The settings do not show if a guest is one."""
 _PROXMOX_HA_LATENCY: Final = 300
 """Seconds allowed for the HA manager to begin a shutdown, and to stop the guest after its timeout."""
-_BMC_SOFT_OFF_TIMEOUT: Final = 45 * 60
-"""OpenBMC's wait before it forces a POWER host off. See softoff in https://github.com/openbmc/phosphor-host-ipmid."""
 _MAX_PDU_OFF_DELAY: Final = 7200
 """The longest off delay of an APC outlet. A custom `offValue` may select it. The other profiles switch immediately."""
 MQTT_MESSAGE_EXPIRY: Final = 3
@@ -189,17 +186,6 @@ def is_relay(name: str, settings: JsonObject) -> bool:
 def reports_state(name: str, settings: JsonObject) -> bool:
     """Return whether a probe can read the power state from the driver with these settings."""
     return name in PROBE_DRIVERS and DRIVERS[name].probe_if(settings)
-
-
-def delayed_stop_seconds(power: SlotPower | None, architecture: str = "") -> int:
-    """Return for how many seconds after the end of a shutdown Job a device may still stop the machine, or 0.
-
-    This applies only to a Job that may have sent a command. It cannot include a delay in a user's own command,
-    or one that was configured on the device. See "Delayed stops" in docs/design/power-drivers.md.
-    """
-    drivers = power.model_copy(update={"startup": None}).drivers() if power else ()
-    bmc_delay = _BMC_SOFT_OFF_TIMEOUT if architecture == "ppc64le" else 0
-    return max([bmc_delay, *(DRIVERS[name].stop_delay(settings) for _, name, settings in drivers)])
 
 
 def has_relay_cel(parent: str, name: str) -> str:

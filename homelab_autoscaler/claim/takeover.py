@@ -13,8 +13,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.driver_catalog import delayed_stop_seconds
 from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_api.v2alpha1.power import delayed_stop_seconds
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.phase import find_owning_claim

@@ -35,6 +35,8 @@ if TYPE_CHECKING:
 _DRIVERS_MODULE: Final = "homelab_api.drivers"
 DEFAULT_TIMEOUT: Final = 300
 """Default timeout of a driver's Job in seconds. A custom pod spec has the same default."""
+_BMC_SOFT_OFF_TIMEOUT: Final = 45 * 60
+"""OpenBMC's wait before it forces a POWER host off. See softoff in https://github.com/openbmc/phosphor-host-ipmid."""
 
 
 def _driver_schema(name: str) -> SchemaFrom:
@@ -360,3 +362,14 @@ class SlotPower(KubeModel):
         if operation is not None:
             return operation.timeout_seconds
         return self.timeout_seconds or DEFAULT_TIMEOUT
+
+
+def delayed_stop_seconds(power: SlotPower | None, architecture: str = "") -> int:
+    """Return for how many seconds after the end of a shutdown Job a device may still stop the machine, or 0.
+
+    This applies only to a Job that may have sent a command. It cannot include a delay in a user's own command,
+    or one that was configured on the device. See "Delayed stops" in docs/design/power-drivers.md.
+    """
+    drivers = power.model_copy(update={"startup": None}).drivers() if power else ()
+    bmc_delay = _BMC_SOFT_OFF_TIMEOUT if architecture == "ppc64le" else 0
+    return max([bmc_delay, *(DRIVERS[name].stop_delay(settings) for _, name, settings in drivers)])

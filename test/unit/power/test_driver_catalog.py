@@ -11,11 +11,10 @@ from homelab_api.driver_catalog import (
     SHUTDOWN_DRIVERS,
     STARTUP_DRIVERS,
     TWO_WAY_DRIVERS,
-    delayed_stop_seconds,
 )
 from homelab_api.drivers import GracefulShutdownSettings, Relay
 from homelab_api.schema import SchemaFrom
-from homelab_api.v2alpha1.power import PowerOff, PowerOn, PowerStep, SlotPower
+from homelab_api.v2alpha1.power import PowerOff, PowerOn, PowerStep, SlotPower, delayed_stop_seconds
 from homelab_autoscaler.power import drivers
 from homelab_autoscaler.power.driver import Driver
 from homelab_autoscaler.power.drivers import driver_class
