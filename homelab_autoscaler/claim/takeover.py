@@ -204,7 +204,7 @@ class Takeover:
         counted_job = claim.status.shutdown_job_name if claim else record.last_attempt_job_name
         if not counted_job:
             return False
-        if claim is not None and record.claim_uid != claim.uid and record.job_name:
+        if claim is not None and record.claim_uid != claim.uid:
             return True  # The slot was read before the claim.
         return record.in_progress and record.job_name == counted_job
 

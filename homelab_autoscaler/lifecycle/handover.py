@@ -10,6 +10,7 @@ This module writes nothing. `controllers/slot/next_claim.py` creates the success
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
@@ -58,7 +59,7 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     """
     snapshot, operator = inputs.snapshot, inputs.operator
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
-    is_withheld = slot.deleting or is_under_test(slot) or snapshot.keep_off
+    is_withheld = slot.deleting or is_under_test(slot) or snapshot.keep_off or _awaits_delayed_stop(inputs)
     if is_withheld or snapshot.is_shed or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
         return None
     if (restored := restore_request(snapshot, operator)) is not None:
@@ -78,6 +79,13 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     may_hand_over = not slot_controller_only and (snapshot.owning_claim is not None or snapshot.may_be_running)
     requests = (intent.request or (intent.successor if may_hand_over else None) for intent in intents)
     return next(filter(None, requests), None) or _cancel_request(snapshot)
+
+
+def _awaits_delayed_stop(inputs: IntentInput) -> bool:
+    """Return whether the device may stop the machine so late that it is faster to retry the shutdown and boot again."""
+    snapshot, settings = inputs.snapshot, inputs.settings
+    outlasted_at = snapshot.takeover.outlasted_at(snapshot.node, snapshot.now, settings)
+    return outlasted_at is not None and outlasted_at > snapshot.now + timedelta(seconds=settings.shutdown_pause)
 
 
 def _cancel_request(snapshot: SlotSnapshot) -> ClaimRequest | None:

@@ -276,6 +276,15 @@ def test_machine_gets_no_pods_while_its_device_may_force_a_stop(cluster):
 
 
 @pytest.mark.exhaustive
+def test_schedule_gets_a_power_cycle_if_a_delayed_stop_stays_possible(cluster):
+    proxmox = PROXMOX | {"hardAfterSeconds": None}
+    refuse_after_unconfirmed_command(cluster, redfish_slot_spec("m") | {"power": {"proxmox": proxmox}})
+    request_by_schedule(cluster)
+    cluster.set_power_script("off", "m")
+    cluster.until("the machine boots again", lambda: cluster.commands() == ["on", "off", "on"], within=300, step=10)
+
+
+@pytest.mark.exhaustive
 def test_refusal_after_a_before_container_proves_nothing(cluster):
     fail_shutdowns(cluster, ExitCode.INHIBITED)
     slot = redfish_slot_spec("m")

@@ -466,6 +466,15 @@ def check_flapping(cluster, operation):
     assert job_commands(cluster) == ["on", "off", "on"]
 
 
+def check_retry_backoff(cluster, operation):
+    """A Job that the machine refused is not repeated immediately."""
+    cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.INHIBITED)
+    trigger = prepare_operation(cluster, operation, slot=redfish_slot_spec("m"))
+    trigger()
+    cluster.run(20)
+    assert len(created_jobs(cluster, operation)) == 1, "only the Job that was refused"
+
+
 def check_attempts_exhausted(cluster, operation):
     """With a limit of one attempt, a failed shutdown is not retried immediately."""
     restart_with(cluster, max_attempts=1, power_off_wait=5)
@@ -552,6 +561,7 @@ SCENARIOS = {
     shutdown_guards.never_booted: check_never_booted,
     shutdown_guards.wrong_machine: check_wrong_machine,
     shutdown_guards.protected_node: check_protected_node,
+    shutdown_guards.retry_backoff: check_retry_backoff,
     shutdown_guards.flapping: check_flapping,
     shutdown_guards.attempts_exhausted: check_attempts_exhausted,
 }

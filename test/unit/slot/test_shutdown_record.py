@@ -138,7 +138,7 @@ def test_job_that_never_ran_is_not_counted(make, before, after):
     )
     assert record.rolled_back("j") == replace(expected, recent_shutdown_times=(make.at(-20),))
     assert record.rolled_back("other") == record
-    assert record.aborted() == replace(record, in_progress=False)
+    assert record.aborted() == replace(record, in_progress=False, recent_shutdown_times=start_times[:1])
 
 
 @pytest.mark.parametrize(("job", "counted"), [("j", "earlier"), ("", "")])

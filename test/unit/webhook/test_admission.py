@@ -48,10 +48,12 @@ def test_second_active_claim_is_denied_with_the_command_that_shows_the_first(mak
     )
 
 
-@pytest.mark.parametrize(("reason", "allowed"), [("Expired", True), ("DeletedByHand", False), ("KillSwitch", False)])
-def test_claim_for_draining_machine_is_allowed_unless_power_off_was_demanded(make, reason, allowed):
+@pytest.mark.parametrize("reason", ["Expired", "DeletedByHand"])
+@pytest.mark.parametrize(("job", "allowed"), [("", True), ("worker-01-shutdown-1", False)])
+def test_claim_for_released_machine_is_allowed_until_its_shutdown_job_exists(make, reason, job, allowed):
     released = make.claim("old", phase="ready", committed=True, deleting=True)
     released.metadata.annotations["infra.homecluster.dev/end-reason"] = reason
+    released = released.model_copy(update={"status": released.status.model_copy(update={"shutdown_job_name": job})})
     assert claim_admission(make, released)(review(make.claim("next"))).allowed is allowed
 
 

@@ -48,7 +48,7 @@ def clock():
 def run_drain(cluster, clock, *, steps=1):
     evictor, started_at, progress = PodEvictor(cluster, clock, 1.0, lambda _: False), clock.now(), None
     for _ in range(steps):
-        progress = evictor.step("node", evictor.remaining_pods("node")[0], started_at)
+        progress = evictor.step("node", evictor.remaining_pods("node")[0], started_at, {})
         clock.step(1.0)
     return progress
 
