@@ -91,11 +91,13 @@ class Takeover:
         slot: The slot.
         claims: All claims that name the slot.
         is_enforced: Whether `Cause.ENFORCED` applies. A caller that rejects each such cause itself can leave this out.
+        ready_boot_id: The boot ID of the Node if it is Ready. A caller that only creates claims can leave this out.
     """
 
     slot: Node
     claims: Sequence[NodeClaim]
     is_enforced: bool = False
+    ready_boot_id: str = ""
 
     @cached_property
     def claim(self) -> NodeClaim | None:
@@ -166,7 +168,13 @@ class Takeover:
     def maybe_sent_at(self) -> datetime | None:
         """When the last Job ended whose command may still take effect, or None. The machine must get no pods."""
         at = self._record.maybe_sent_at
-        return None if at is None or self._was_used_since(at) else at
+        is_same_boot = self.ready_boot_id != "" and self.ready_boot_id == self._record.unconfirmed_boot_id
+        return at if at is not None and (is_same_boot or not self._was_used_since(at)) else None
+
+    def awaits_delayed_stop(self, node: CoreNode | None, now: datetime, settings: Settings) -> bool:
+        """Return whether the device may stop the machine so late that another shutdown and a boot are faster."""
+        longest_wait = timedelta(seconds=settings.take_back_wait + settings.shutdown_pause)
+        return (self.outlasted_at(node, now, settings) or now) > now + longest_wait
 
     def outlasted_at(self, node: CoreNode | None, now: datetime, settings: Settings) -> datetime | None:
         """Return when that command can no longer take effect, provided that the Node stays Ready.
@@ -176,7 +184,9 @@ class Takeover:
         sent_at, ready = self.maybe_sent_at, node.condition("Ready") if node else None
         if sent_at is None or node is None or ready is None or ready.status != "True":
             return None
-        ready_since = None if is_far_ahead(ready.last_transition_time, now) else ready.last_transition_time
+        ready_since = ready.last_transition_time
+        if is_far_ahead(ready_since, now) or self._was_used_since(sent_at):
+            ready_since = None  # Otherwise each wake of a machine that a failing script suspends would have to wait.
         device_delay = delayed_stop_seconds(self.slot.spec.power, node.metadata.labels.get(names.LABEL_ARCH, ""))
         return max(
             max(sent_at, ready_since or sent_at) + timedelta(seconds=settings.take_back_wait),

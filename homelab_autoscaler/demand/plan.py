@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, WakeFor
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, OnDrainTimeout, PowerState, Reason, WakeFor
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target
 from homelab_autoscaler.demand.backoff import (
@@ -293,7 +293,9 @@ class WakePlanner:
         excluded = {name: why for name, why in reasons if why} | {self._name(slot): _IGNORED for slot in ignoring}
         if describe_drain_toleration(pod.needs.tolerations):
             excluded |= {
-                self._name(slot): _LEFT_BEHIND for slot in self._slots if _was_left_behind(pod, slot, self._now)
+                self._name(slot): _LEFT_BEHIND
+                for slot in self._slots
+                if _was_left_behind(pod, slot, self._view.group_of(slot), self._now)
             }
         return PendingPod(pod, self._view.needs_of(pod), excluded)
 
@@ -352,9 +354,13 @@ def _can_cancel(claim: NodeClaim) -> bool:
     return is_unstarted and not claim.is_successor and bool(templates_of(claim))
 
 
-def _was_left_behind(pod: PodSummary, slot: Node, now: datetime) -> bool:
+def _was_left_behind(pod: PodSummary, slot: Node, group: Group | None, now: datetime) -> bool:
     """Return whether the pod replaces one that the machine's last drain was forced to leave running."""
     record = ShutdownRecord.read(slot)
+    reason = slot.status.last_claim.reason if slot.status.last_claim else None
+    is_override = reason in {Reason.DELETED_BY_HAND, Reason.KILL_SWITCH, Reason.UPS_SHED}
+    if group is not None and group.spec.drain.on_timeout is OnDrainTimeout.FORCE and not is_override:
+        return False  # This pool forces every drain, such as the one at the end of each window.
     if record.drain_forced_at is None or record.ended_at is None:
         return False
     return MovedPods(record.ended_at, record.evicted_once, stuck=True).is_stuck(pod, now)

@@ -10,20 +10,19 @@ This module writes nothing. `controllers/slot/next_claim.py` creates the success
 
 from __future__ import annotations
 
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_api.v2alpha1 import PowerState, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open_ended
 from homelab_autoscaler.claim.sources import MANUAL, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.takeover import Stage, Taker
-from homelab_autoscaler.claim.transitions import is_deleted_by_user
-from homelab_autoscaler.lifecycle.shed_claims import restore_request
+from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
+from homelab_autoscaler.lifecycle.shed_claims import record_for, request_for, restore_request
 from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
@@ -59,7 +58,8 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     """
     snapshot, operator = inputs.snapshot, inputs.operator
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
-    is_withheld = slot.deleting or is_under_test(slot) or snapshot.keep_off or _awaits_delayed_stop(inputs)
+    is_withheld = slot.deleting or is_under_test(slot) or snapshot.keep_off
+    is_withheld = is_withheld or snapshot.takeover.awaits_delayed_stop(snapshot.node, snapshot.now, inputs.settings)
     if is_withheld or snapshot.is_shed or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
         return None
     if (restored := restore_request(snapshot, operator)) is not None:
@@ -81,18 +81,21 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     return next(filter(None, requests), None) or _cancel_request(snapshot)
 
 
-def _awaits_delayed_stop(inputs: IntentInput) -> bool:
-    """Return whether the device may stop the machine so late that it is faster to retry the shutdown and boot again."""
-    snapshot, settings = inputs.snapshot, inputs.settings
-    outlasted_at = snapshot.takeover.outlasted_at(snapshot.node, snapshot.now, settings)
-    return outlasted_at is not None and outlasted_at > snapshot.now + timedelta(seconds=settings.shutdown_pause)
-
-
 def _cancel_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
-    """Return the claim that gives an inhibited machine another idle timeout, or None."""
-    is_usable = snapshot.node is not None and not snapshot.gate_blocker(snapshot.node)
-    is_cancelled = is_usable and snapshot.takeover.taker() is Taker.OPERATOR
-    return ClaimRequest(WAKE_ON_DEMAND, requested_by="a systemd inhibitor") if is_cancelled else None
+    """Return the claim that cancels a shutdown that cannot finish, although no source requests the machine."""
+    claim, group = snapshot.owning_claim, snapshot.group
+    if claim is None or group is None or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+        return None
+    if snapshot.takeover.taker() is Taker.OPERATOR:
+        return ClaimRequest(WAKE_ON_DEMAND, requested_by="a systemd inhibitor")
+    # Without wake on demand, only the claim that a keep-off has ended can keep the machine for the blocking pods.
+    was_kept_off = claim.active and claim.deleting and end_reason(claim) is Reason.KEPT_OFF
+    is_blocked = any(
+        entry.type == SlotCondition.DRAIN_BLOCKED for entry in SlotCondition.abnormal(snapshot.slot.status.conditions)
+    )
+    record = record_for(claim) if was_kept_off and is_blocked and group.spec.wake_on_demand is None else None
+    has_expired = claim.spec.expires_at is not None and claim.spec.expires_at <= snapshot.now
+    return None if record is None or has_expired else request_for(snapshot, record)
 
 
 def successor_due_at(snapshot: SlotSnapshot, request: ClaimRequest, settings: Settings) -> datetime | None:

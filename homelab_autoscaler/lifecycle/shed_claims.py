@@ -47,8 +47,11 @@ def valid_record(snapshot: SlotSnapshot, operator: SourceState) -> ShedClaim | N
 def restore_request(snapshot: SlotSnapshot, operator: SourceState) -> ClaimRequest | None:
     """Return the claim that replaces the slot's shed claim, or None."""
     record = valid_record(snapshot, operator)
-    if record is None:
-        return None
+    return request_for(snapshot, record) if record else None
+
+
+def request_for(snapshot: SlotSnapshot, record: ShedClaim) -> ClaimRequest:
+    """Return a claim like the recorded one."""
     annotations = {ANNOTATION_OUTSIDE_WINDOW: "true"} if record.outside_window else {}
     if record.pool_claim:
         annotations[names.ANNOTATION_POOL_CLAIM] = format_time(record.pool_claim)

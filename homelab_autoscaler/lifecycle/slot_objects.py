@@ -140,7 +140,8 @@ class SlotObjects:
         """Who may take the machine over."""
         schedule = effective_schedule(self.schedules)
         is_enforced = self.keep_off or self.is_shed or (schedule and schedule.spec.kill_switch)
-        return Takeover(self.slot, self.claims, bool(is_enforced))
+        boot_id = self.node.status.node_info.boot_id if self.node and self.power is PowerState.ON else ""
+        return Takeover(self.slot, self.claims, bool(is_enforced), boot_id)
 
     @cached_property
     def unclaimed_since_resume(self) -> datetime | None:

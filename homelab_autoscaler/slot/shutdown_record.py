@@ -58,8 +58,10 @@ class ShutdownRecord(RecordWithDefaults):
     """Why that Job failed, from the power driver or else from the pod's status."""
     earlier_sent_at: Time | None = None
     """When the last of the earlier Jobs ended whose command may still take effect."""
+    unconfirmed_boot_id: Text = ""
+    """The boot that the command of a failed or lost Job may have reached. Absent for a machine that suspends."""
     outlasted: Flag = False
-    """The node has stayed Ready for so long that no command of a finished Job can still take effect."""
+    """No command of a finished Job can still take effect: the node has stayed Ready long enough, or has booted."""
     last_attempt_job_name: Name = ""
     """The Job of the latest of `attempts`. Attempts are counted after the Job is created, so this Job has existed."""
     drain_started_at: Time | None = None

@@ -300,6 +300,9 @@ def _find_exceeded_startup_limit(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
 ) -> Failure | None:
     """Return a failure if the claim exceeded the attempt limit or its deadline, or None."""
+    if snapshot.takeover.awaits_delayed_stop(snapshot.node, snapshot.now, deps.settings):
+        message = "the power device may still carry out the last shutdown. Claim the machine again when it is off"
+        return Failure(Reason.DEADLINE_EXCEEDED, message)
     if found_machine_running(snapshot):
         return None
     if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:

@@ -155,8 +155,11 @@ def record_missing_shutdown_job(deps: ControllerDependencies, snapshot: SlotSnap
 
 def record_outlasted_command(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Record when a power-off command can no longer take effect, so that the machine can be taken back."""
+    claim, sent_at = snapshot.owning_claim, snapshot.shutdown_record.maybe_sent_at
     due_at = snapshot.takeover.outlasted_at(snapshot.node, snapshot.now, deps.settings)
-    if due_at is None or snapshot.now < due_at:
+    # The claim that proves a later boot may be deleted.
+    has_booted = sent_at and claim and claim.wants_machine and (claim.status.ready_at or sent_at) > sent_at
+    if not has_booted and (due_at is None or snapshot.now < due_at):
         return StepResult(due_at)
     record = replace(snapshot.shutdown_record, outlasted=True)
     patch_metadata(deps.client, snapshot.slot, {"annotations": record.to_annotation()})

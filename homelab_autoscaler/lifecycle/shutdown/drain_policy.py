@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from homelab_api.core import Pod
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
+_MAX_ID_LENGTH: Final = 100
 _MAX_EVICTED_ONCE: Final = 500
 """Enough UIDs for the pods of a full node and their controllers."""
 
@@ -116,17 +117,16 @@ def find_evicted_once(snapshot: SlotSnapshot, pods: Sequence[Pod], started_at: d
     known = snapshot.shutdown_record.evicted_once if is_cordoned or not snapshot.needs_drain else ()
     uids = dict.fromkeys(known)
     for pod in pods:
-        owner = pod.metadata.controller_owner()
         may_return = drain_toleration(pod) or (is_cordoned and _is_created_since(pod, started_at))
-        if may_return and owner is not None and not pod.deleting and owner_uid(pod) not in known:
-            siblings = (other.uid for other in pods if owner_uid(other) == owner_uid(pod))
-            uids |= dict.fromkeys((*siblings, owner_uid(pod)))
+        if may_return and not pod.deleting and _workload_id(pod) not in known:
+            siblings = (other.uid for other in pods if _workload_id(other) == _workload_id(pod))
+            uids |= dict.fromkeys((*siblings, _workload_id(pod)))
     return tuple(uids)[:_MAX_EVICTED_ONCE]
 
 
 def find_replacements(pods: Sequence[Pod], evicted_once: Sequence[str]) -> dict[str, str]:
     """Return why each replacement is not evicted, by UID. Evicting it again and again would never end the drain."""
-    returned = (pod for pod in pods if owner_uid(pod) in evicted_once and pod.uid not in evicted_once)
+    returned = (pod for pod in pods if _workload_id(pod) in evicted_once and pod.uid not in evicted_once)
     return {pod.uid: describe_return(pod) for pod in returned if not pod.deleting}
 
 
@@ -139,6 +139,11 @@ def describe_return(pod: Pod) -> str:
 def drain_toleration(pod: Pod) -> str:
     """Describe the toleration that lets the pod onto a node during its drain, or return ""."""
     return describe_drain_toleration(parse_tolerations(pod.spec.tolerations))
+
+
+def _workload_id(pod: Pod) -> str:
+    """Return what a pod shares with its replacement: its controller's UID, or else its name."""
+    return owner_uid(pod) if pod.metadata.controller_owner() else f"{pod.namespace}/{pod.name}"[-_MAX_ID_LENGTH:]
 
 
 def _is_created_since(pod: Pod, at: datetime) -> bool:

@@ -24,6 +24,7 @@ from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import NotFoundError, get_or_none
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -137,7 +138,7 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     renewed_at = _renewal_at_confirmed_power_off(ctx, job) if end.event is EndEvent.JOB_COMPLETED else ""
     annotations: dict[str, str | None] = {}
     if record.in_progress:
-        ended_record = record.ended(
+        ended_record = _with_unconfirmed_boot(ctx, record).ended(
             ended_at,
             sent_no_command=end.never_ran,
             unreachable=end.unreachable,
@@ -192,11 +193,21 @@ def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
     record = ShutdownRecord.read(slot)
     if not record.in_progress or record.job_name != end.job_name:
         return
-    ended_record = record.ended(ctx.snapshot.now, job_lost_reason=end.reason)
+    ended_record = _with_unconfirmed_boot(ctx, record).ended(ctx.snapshot.now, job_lost_reason=end.reason)
     deps.locks.release_and_annotate(slot, ended_record.to_annotation())
     settle = format_duration(timedelta(seconds=deps.settings.power_off_wait))
     message = f"{end.message}. If the machine is still on after {settle}, the shutdown is retried"
     deps.recorder.event(ctx.claim or slot, "Warning", end.reason, message)
+
+
+def _with_unconfirmed_boot(ctx: TransitionContext, record: ShutdownRecord) -> ShutdownRecord:
+    """Add the boot ID after a Job without a result, so that a network outage is not mistaken for its power-off."""
+    if ctx.end.never_ran:
+        return record
+    node, power = ctx.snapshot.node, ctx.slot.spec.power
+    is_unconfirmed = ctx.end.event is not EndEvent.JOB_COMPLETED and not (power and power.sleep)
+    boot_id = node.status.node_info.boot_id if node and is_unconfirmed else ""
+    return replace(record, unconfirmed_boot_id=boot_id[:MAX_TEXT_LENGTH])
 
 
 def latest_slot(locks: SlotLocks, snapshot: SlotSnapshot) -> Node:

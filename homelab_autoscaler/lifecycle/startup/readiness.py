@@ -124,8 +124,10 @@ def check(
         # The machine may have the IDs of another slot whose Node is still Ready. If that Node is about to go Unknown,
         # this is the other slot's machine under a new name. If it stays Ready, this is a clone, which is allowed.
         identity_known_at = registered_at + timedelta(seconds=deps.settings.heartbeat_timeout * _UNKNOWN_AFTER_FACTOR)
-        if snapshot.identity.maybe_wrong_message and snapshot.now < identity_known_at:
-            return identity_known_at
+        # A machine that was only disconnected may still carry out its last power-off.
+        outlasted_at = snapshot.takeover.outlasted_at(node, snapshot.now, deps.settings)
+        if outlasted_at or (snapshot.identity.maybe_wrong_message and snapshot.now < identity_known_at):
+            return outlasted_at or identity_known_at
         result, problem = _open_gate(deps, snapshot, claim, group, can_retry=can_retry)
         if isinstance(result, OperationEnd) or not problem:
             return result  # The gate has passed, or the uncached reads require another check.
@@ -335,7 +337,7 @@ def unlock_and_report(ctx: TransitionContext) -> None:
 def remove_own_cordon(ctx: TransitionContext) -> None:
     """Remove the operator's cordon, so that it does not outlive the failed startup."""
     node = ctx.snapshot.node
-    if node is None or ctx.snapshot.namespace_conflict:
+    if node is None or ctx.snapshot.namespace_conflict or ctx.snapshot.takeover.maybe_sent_at:
         return
     _, error = ctx.deps.node_writer.try_apply(node, undrain_patch(node))
     if error is not None:

@@ -17,12 +17,14 @@ from homelab_autoscaler.actions import claims, keep_offs
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.power.result import ExitCode, PowerResult
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.power_test import PowerTest
 
 pytestmark = pytest.mark.faults
 
 ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}
 PROXMOX = {"address": "http://pve:8006", "vmid": 100, "secretName": "pve", "hardAfterSeconds": 600}
+UNBOUNDED_STOP = redfish_slot_spec("m") | {"power": {"proxmox": PROXMOX | {"hardAfterSeconds": None}}}
 
 
 def add_machine(cluster, slot=None, **group):
@@ -276,10 +278,40 @@ def test_machine_gets_no_pods_while_its_device_may_force_a_stop(cluster):
 
 
 @pytest.mark.exhaustive
-def test_schedule_gets_a_power_cycle_if_a_delayed_stop_stays_possible(cluster):
-    proxmox = PROXMOX | {"hardAfterSeconds": None}
-    refuse_after_unconfirmed_command(cluster, redfish_slot_spec("m") | {"power": {"proxmox": proxmox}})
-    request_by_schedule(cluster)
+def test_network_outage_is_not_mistaken_for_an_unconfirmed_power_off(cluster):
+    fail_shutdowns(cluster, ExitCode.UNCONFIRMED)
+    cluster.delete_claim(boot(cluster, nodeObjects="Keep"), "Idle")
+    wait_for_shutdown(cluster)
+    request_by_pod(cluster)
+    kubelet = cluster.simulated_machine("m").kubelet
+    cluster.call_in_loop(kubelet.hang)
+    cluster.run(150)
+    cluster.call_in_loop(kubelet.resume)
+    assert_stays_cordoned(cluster, 440)
+    cluster.until("running", lambda: cluster.get(Pod, "work").status.phase == "Running", within=30)
+
+
+@pytest.mark.exhaustive
+def test_boot_after_a_power_off_is_remembered_without_its_claim(cluster):
+    cluster.set_power_script("off", "m")
+    cluster.delete_claim(boot(cluster, UNBOUNDED_STOP), "Idle")
+    cluster.until("off", lambda: not any(claim.holds_machine for claim in cluster.claims()), step=5)
+    claim = cluster.claim_and_wait_until_ready()
+    fail_shutdowns(cluster, ExitCode.CONNECTION)
+    cluster.kill_operator()
+    cluster.delete_claim(claim)
+    patch_metadata(cluster.client, cluster.refetch(claim), {"finalizers": None})
+    cluster.start()
+    wait_for_shutdown(cluster, 2)
+    request_by_user(cluster)
+    cluster.until("uncordoned", lambda: not is_cordoned(cluster), within=10)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("request_machine", [request_by_schedule, request_by_kubectl])
+def test_request_gets_a_power_cycle_if_a_delayed_stop_stays_possible(cluster, request_machine):
+    refuse_after_unconfirmed_command(cluster, UNBOUNDED_STOP)
+    request_machine(cluster)
     cluster.set_power_script("off", "m")
     cluster.until("the machine boots again", lambda: cluster.commands() == ["on", "off", "on"], within=300, step=10)
 
@@ -312,8 +344,9 @@ def test_power_off_before_the_last_boot_does_not_delay_a_take_back(cluster):
 
 @pytest.mark.matrix
 @pytest.mark.parametrize("ending", ["undo", "expiry", "claim"])
-def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending):
-    boot(cluster, drain={"timeout": "10s"})
+@pytest.mark.parametrize("wake_on_demand", [{}, None])
+def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending, wake_on_demand):
+    boot(cluster, call=Call.MANUAL, drain={"timeout": "10s"}, wakeOnDemand=wake_on_demand)
     block_drain(cluster)
     until = cluster.time.now() + timedelta(seconds=33) if ending == "expiry" else None
     keep_offs.keep_off(user(cluster), cluster.slot(), until)
@@ -441,3 +474,24 @@ def test_override_goes_on_without_the_replacement_which_wakes_no_machine(cluster
     assert (web_pod_count(cluster), cluster.commands()) == (3, ["on", "off"])
     request_by_pod(cluster)
     cluster.until("another pod wakes the machine", lambda: cluster.power() == "up", within=30)
+
+
+@pytest.mark.exhaustive
+def test_replacement_wakes_the_machine_of_a_pool_that_forces_every_drain(cluster):
+    boot(cluster, drain={"timeout": "10s", "onTimeout": "Force"})
+    deploy(cluster, **TOLERATES_ALL)
+    keep_offs.keep_off(user(cluster), cluster.slot(), cluster.time.now() + timedelta(seconds=200))
+    cluster.run(260)
+    assert cluster.commands() == ["on", "off", "on"]
+
+
+@pytest.mark.exhaustive
+def test_pod_that_is_created_again_without_a_controller_is_evicted_once(cluster):
+    claim = boot(cluster)
+    block_drain(cluster)
+    cluster.delete_claim(claim, "DeletedByHand")
+    cluster.run(5)
+    for is_evicted in (True, False):
+        cluster.create_pod("static")
+        cluster.run(10)
+        assert (cluster.get(Pod, "static") is None) == is_evicted
