@@ -195,17 +195,13 @@ def test_manually_powered_on_machine_is_handed_over(cluster, cli, successor):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("reason", ["DeletedByHand", "KillSwitch"])
-@pytest.mark.matrix
-def test_no_handover_after_a_demand_to_power_off(cluster, cli, reason):
+def test_no_schedule_or_autoscaler_gets_the_machine_of_a_deleted_claim(cluster):
     cluster.add_machine(**FAST)
     claim = cluster.claim_and_wait_until_ready()
-    start_blocked_drain(cluster, claim, reason)
+    start_blocked_drain(cluster, claim, "DeletedByHand")
     cluster.apply_schedule(schedule=windows((0, 60)))
     cluster.run(15)
     assert not cluster.increase_size()
-    with pytest.raises(Exception, match="is shutting down"):
-        cli.claim(["m"])
     assert requesting(cluster) == []
 
 

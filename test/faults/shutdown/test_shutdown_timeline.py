@@ -160,7 +160,8 @@ class TestDrain:
             "CordonDenied",
             (
                 f"cannot cordon node node-m: {RBAC_DENIAL.message}. The drain times out at 2026-03-04T09:01:20Z. "
-                "After that, the operator tries to delete the remaining pods and powers off the machine"
+                "After that, the operator tries to delete the remaining pods and powers off the machine. To cancel "
+                "the shutdown, run `homelab-autoscaler claim m`"
             ),
         )
         run_to(cluster, 21)
