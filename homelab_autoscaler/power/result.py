@@ -64,6 +64,7 @@ class PowerResult(KubeModel):
         message: What happened, for users. For a failure, the cause and the fix.
         power_state: The state that the device confirmed at the end of a successful Job.
         already_on: A power-on sent no command, because the device was already on.
+        stopped: The driver received SIGTERM before it had finished.
         probe_incomplete: A probe had to leave something unchecked.
         mac_address: The address that a Wake-on-LAN probe found.
         watts: The power draw during a probe.
@@ -75,6 +76,7 @@ class PowerResult(KubeModel):
     message: Annotated[str, BeforeValidator(lambda text: sanitize_message(str(text), MAX_MESSAGE_LENGTH))] = ""
     power_state: OnOrOff | None = None
     already_on: bool = False
+    stopped: bool = False
     probe_incomplete: bool = False
     mac_address: MacAddress = ""
     watts: MeterValue = None

@@ -126,6 +126,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
 
 
 def _stopped_result(context: DriverContext) -> tuple[ExitCode, str]:
+    context.was_stopped = True
     if context.command_sent:
         return ExitCode.UNCONFIRMED, "the Job was stopped after it sent a command, so the result is unknown"
     return ExitCode.REJECTED, "the Job was stopped before it sent a command"
@@ -282,6 +283,7 @@ def build_result(code: ExitCode, text: str, context: DriverContext) -> PowerResu
         message=text,
         power_state=states.get(context.reported_state) if code is ExitCode.DONE else None,
         already_on=context.was_already_on,
+        stopped=context.was_stopped,
         probe_incomplete=context.probe_incomplete,
         mac_address=context.mac_address,
         watts=context.watts,

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
 _MAX_TRACKED_JOBS: Final = 256
 _FAILED_CREATE_PREFIX: Final = "Error creating: "
+_KILLED_CODES: Final = frozenset({137, 143})  # SIGKILL and SIGTERM
 
 # A pod that is not running yet is polled after `JobPodInspector.pod_timeout` divided by one of these.
 _FIRST_POLL_DIVISOR: Final = 10
@@ -64,12 +65,16 @@ class _PodObservation:
         status_is_final: When last seen, the pod had finished or could no longer start a container unnoticed.
         driver_exit: How its power driver exited, if it has one.
         has_hook: It has a `before` container. The driver's result proves nothing about that container.
+        failed_by_itself: A container exited with an error without being killed.
+        lost_node: Its Node has restarted or is not Ready.
     """
 
     may_have_started: bool = False
     status_is_final: bool = False
     driver_exit: DriverExit | None = None
     has_hook: bool = False
+    failed_by_itself: bool = False
+    lost_node: bool = False
 
     @property
     def may_have_sent_command(self) -> bool:
@@ -207,6 +212,8 @@ class JobPodInspector:
                     status_is_final=_is_status_final(pod, self.pod_timeout),
                     driver_exit=read_driver_exit(job, pod) or previous.driver_exit,
                     has_hook=any(entry.name == BEFORE_CONTAINER for entry in pod.spec.init_containers),
+                    failed_by_itself=previous.failed_by_itself or _has_failed_by_itself(job, pod),
+                    lost_node=not is_status_trusted or _has_node_restarted(pod),
                 )
                 # Keep the earlier problem for a terminating pod, whose status soon shows only that it was killed.
                 # Clear it if the pod has started and no longer shows a problem.
@@ -268,6 +275,16 @@ class JobPodInspector:
             results = [pod.driver_exit for pod in self._observations.get(job.uid, _JobObservation()).pods.values()]
         return bool(results) and all(result is not None and result.code == code for result in results)
 
+    def was_killed(self, job: Job, *, timed_out: bool) -> bool:
+        """Return whether a failed or overdue Job was lost or killed, so that it has no result of its own."""
+        observation = self._observe(job)
+        pods = observation.pods.values()
+        if any(pod.failed_by_itself for pod in pods) or (pods and not any(pod.may_have_sent_command for pod in pods)):
+            return False
+        # A script can hang. A driver reports a result before its Job times out, unless its pod could not start.
+        is_driver_lost = runs_power_driver(job) and not observation.problem
+        return not timed_out or is_driver_lost or any(pod.lost_node for pod in pods)
+
     def _classify(self, job: Job, observation: _JobObservation) -> RunStatus:
         if any(pod.may_have_sent_command for pod in observation.pods.values()):
             return RunStatus.MAY_HAVE_RUN
@@ -319,6 +336,21 @@ def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
     waiting_reasons = [entry.waiting_reason for entry in pod.status.container_statuses]
     stuck = bool(waiting_reasons) and all(reason and reason not in STARTING_REASONS for reason in waiting_reasons)
     return stuck or not pod.spec.node_name or deletion_time - created >= pod_timeout
+
+
+def _has_node_restarted(pod: Pod) -> bool:
+    """Return whether the container runtime has lost a container. containerd then reports the exit code 255."""
+    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
+    return any(entry.termination_reason == "Unknown" for entry in statuses)
+
+
+def _has_failed_by_itself(job: Job, pod: Pod) -> bool:
+    """Return whether a container exited with an error that no signal, deletion, eviction or restart explains."""
+    driver = read_driver_exit(job, pod)
+    if pod.deleting or pod.status.reason or _has_node_restarted(pod) or (driver and driver.result.stopped):
+        return False
+    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
+    return any(entry.terminated and entry.terminated[0] not in {0, *_KILLED_CODES} for entry in statuses)
 
 
 def _has_no_pod_yet(job: Job) -> bool:

@@ -17,6 +17,7 @@ from homelab_api.core import Job
 from homelab_api.meta import Condition, format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start
@@ -60,7 +61,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         requested_at = job_timeout_start(job, snapshot.now)
         message = launch.power_requested_message(job.name, snapshot.slot.name)
         claim = deps.claim_status.set_machine_committed(claim, message, power_requested=True, at=requested_at)
-    if job is not None and not (job.finished and job.succeeded):
+    if job is not None and not job.succeeded and not (job.failed and is_condition_true(claim, ClaimCondition.JOB_LOST)):
         # The Job has failed or is still running.
         check_job = check_finished_job if job.failed else _wait_for_job
         return check_job(deps, snapshot, claim, job)
@@ -90,7 +91,23 @@ def check_finished_job(
     deps.power_status.record_once(snapshot, job)
     failure = job.condition("Failed")
     message = deps.pods.failure_message(job, failure.message if failure else "", run_status)
-    return _failure(claim, message, run_status, timed_out=failure is not None and failure.reason == "DeadlineExceeded")
+    timed_out = failure is not None and failure.reason == "DeadlineExceeded"
+    return _end_job(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
+
+
+def _end_job(deps: Dependencies, claim: NodeClaim, job: Job, failure: OperationEnd) -> OperationEnd | datetime:
+    """Return the failure, or a requeue time if the Job was killed. Delete the Job if it has not finished.
+
+    A killed Job shows nothing about the machine, so the readiness gate decides, as it does for a deleted Job.
+    """
+    may_be_booting = claim.is_starting_up and not (failure.never_ran or job.suspended)
+    was_killed = may_be_booting and deps.pods.was_killed(job, timed_out=failure.reason == Reason.STARTUP_JOB_TIMEOUT)
+    if was_killed:
+        deps.claim_status.set_conditions(claim, job_lost_condition(events.JOB_KILLED, failure.message))
+        deps.recorder.event(claim, "Warning", events.JOB_KILLED, failure.message)
+    if not job.finished:
+        deps.jobs.delete(job)
+    return deps.after_requeue_delay(deps.clock.now()) if was_killed else failure
 
 
 def _failure(claim: NodeClaim, message: str, run_status: RunStatus, *, timed_out: bool) -> OperationEnd:
@@ -106,7 +123,7 @@ def _failure(claim: NodeClaim, message: str, run_status: RunStatus, *, timed_out
 def _run_readiness_gate(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, job: Job | None
 ) -> OperationEnd | datetime | None:
-    """Work out when the gate's timeouts start, and check the gate. `job` has succeeded, or is None if it is gone."""
+    """Work out when the gate's timeouts start, and check the gate. `job` has finished, or is None if it is gone."""
     if job is None:
         claim = _report_missing_job(deps, snapshot, claim)
         return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at or snapshot.now))
@@ -187,9 +204,9 @@ def _wait_for_job(
         # The Job is deleted next, so there is no later chance to find out whether its pod ran. Backdating `ended_at`
         # makes `run_status` decide now instead of returning UNDETERMINED.
         run_status = deps.pods.run_status(job, ended_at=fail_at - deps.pods.pod_timeout, now=snapshot.now)
-        deps.jobs.delete(job)
         message = deps.pods.failure_message(job, failure_target.message, run_status)
-        return _failure(claim, message, run_status, timed_out=failure_target.reason == "DeadlineExceeded")
+        timed_out = failure_target.reason == "DeadlineExceeded"
+        return _end_job(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
     return _enforce_job_timeout(deps, snapshot, claim, job)
 
 
@@ -204,10 +221,9 @@ def _enforce_job_timeout(
     if snapshot.now >= deadline and is_awaiting_unsuspend(job) and _may_be_denied(deps.denials, snapshot):
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     if snapshot.now >= deadline:
-        deps.jobs.delete(job)
         detail = f"timed out after {format_duration(timeout)}"
         message = deps.pods.failure_message(job, detail, RunStatus.MAY_HAVE_RUN)
-        return _failure(claim, message, RunStatus.MAY_HAVE_RUN, timed_out=True)
+        return _end_job(deps, claim, job, _failure(claim, message, RunStatus.MAY_HAVE_RUN, timed_out=True))
     pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
     if pod_check_at is not None and snapshot.now < pod_check_at:  # No pod yet. Check early whether it was denied.
         return min(deadline, pod_check_at)
@@ -245,7 +261,7 @@ def _roll_back_denied_pod(
 
 def job_lost_condition(reason: str, message: str) -> Condition:
     """Return the `JobLost` condition for a claim whose startup continues without its Job."""
-    outlook = "The operator waits for the node to become ready until the claim's deadline"
+    outlook = "The operator waits for the node to become ready, at most until the claim's deadline"
     return new_condition(ClaimCondition.JOB_LOST, True, reason, f"{message}. {outlook}")
 
 

@@ -215,7 +215,7 @@ class VirtualCluster:
         )
         client = self.plane.server.local("system:node:host")
         self._kubelet = Kubelet(client, self.time, host, self.scripts, self._host_timings)
-        self.spawn(self._kubelet.run())
+        self.host_kubelet_task = self.spawn(self._kubelet.run())
         self.plane.server.store.listeners.append(self._wake_operator)
         self.apply_group()
         self.run(1)

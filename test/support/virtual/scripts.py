@@ -50,6 +50,7 @@ class ScriptRuntime:
     Attributes:
         scripts: Behaviour overrides by (command, machine). Other scripts send their command once.
         runs: (command, machine, Job name) of every container that was started.
+        latest: The container that was started last.
     """
 
     def __init__(self, clock: SandboxClock, room: MachineRoom) -> None:
@@ -58,6 +59,7 @@ class ScriptRuntime:
         self._fleet = room.fleet
         self.scripts: dict[tuple[str, str], PowerScript] = {}
         self.runs: list[tuple[str, str, str]] = []
+        self.latest: Any = None
         self.tasks: list[asyncio.Task[None]] = []
 
     async def prepare(self, pod: JsonObject) -> None:
@@ -80,14 +82,14 @@ class ScriptRuntime:
         self.runs.append((command, machine, job))
         power_request = power_request_of(pod)
         if power_request is not None and (override is None or script.killed_after is not None):
-            driver_run = DriverRun(self._clock, power_request, job, self._bmc, script.killed_after)
+            driver_run = self.latest = DriverRun(self._clock, power_request, job, self._bmc, script.killed_after)
             self.tasks.append(driver_run.timer)
             return driver_run
         acknowledged = True
         for _ in range(script.commands_sent):
             acknowledged = self._fleet[machine].command(command, job).acknowledged
         code = script.code if script.code is not None else int(not acknowledged)
-        run = _ScriptRun(self._clock, script, code)
+        run = self.latest = _ScriptRun(self._clock, script, code)
         if run.timer is not None:
             self.tasks.append(run.timer)
         return run
@@ -136,7 +138,10 @@ class _ScriptRun:
     async def stop(self, grace: float) -> None:
         if self._script.hangs:
             await self._clock.sleep(grace)
+        self.end(ContainerExit(self._stop_code, self._clock.now(), message=self._message))
+
+    def end(self, result: ContainerExit) -> None:
         if self.timer is not None:
             self.timer.cancel()
         if not self._exit.done():
-            self._exit.set_result(ContainerExit(self._stop_code, self._clock.now(), message=self._message))
+            self._exit.set_result(result)
