@@ -746,6 +746,11 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/standing-request'' in variables.after) || ''infra.homecluster.dev/standing-request''
+      in variables.before && variables.before[''infra.homecluster.dev/standing-request''] == variables.after[''infra.homecluster.dev/standing-request'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/standing-request. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff''
       in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from

@@ -34,6 +34,7 @@ from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 from homelab_autoscaler.views.slot_summary import power_off_caveat
 from homelab_autoscaler.views.times import format_time_span
 
@@ -226,6 +227,8 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
     if slot and (failed := delete_renewable_claim(client, slot)):
         outcome.messages.append(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
         outcome.summary = f"{slot.name} is released. The operator stops trying to boot it"
+    if slot and (interrupted := _end_standing_request(client, slot, manual_only=manual_only)):
+        outcome.messages.append(f'nodeclaim "{interrupted.name}" deleted; it no longer keeps {slot.name} on')
     shed = ShedClaim.read(slot) if slot else None
     if slot and shed and (shed.call is MANUAL.call or not manual_only) and forget_shed_claim(actor, slot):
         outcome.messages.append(f"the claim of {slot.name} will not be restored after the power cut")
@@ -244,6 +247,16 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
     if slot:
         outcome.warn(frozen_pool_warning(actor, slot))
     return outcome
+
+
+def _end_standing_request(client: Client, slot: Node, *, manual_only: bool) -> NodeClaim | None:
+    """Delete and return the finished claim that the operator would otherwise resume, if the slot has one."""
+    interrupted = find_interrupted_claim(slot, list_claims_for_slots(client, slot.namespace, {slot.name}))
+    if interrupted is None or (manual_only and source_of(interrupted) is not MANUAL):
+        return None
+    with suppress(NotFoundError):
+        client.delete(NodeClaim, interrupted.name, interrupted.namespace, uid=interrupted.uid)
+    return interrupted
 
 
 def find_slot(client: Client, target: NodeClaim | Node) -> Node | None:

@@ -156,6 +156,8 @@ SOURCES: Final = {
 """Every source by its `Call`. Use it for records that store only the call, such as `status.lastClaim`."""
 INIT_REQUESTER: Final = "homelab-autoscaler init"
 """The `spec.requestedBy` of the manual claim that keeps a new machine on until its power test passes."""
+RESUMED_ADOPTION: Final = "resumed adoption"
+"""The `spec.requestedBy` of an adoption that must not power its machine on, because a user may be repairing it."""
 
 
 def source_of(claim: NodeClaim) -> ClaimSource:

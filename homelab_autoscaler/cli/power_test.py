@@ -46,6 +46,7 @@ from homelab_autoscaler.slot.power_test import (
 )
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
@@ -112,6 +113,7 @@ class PowerCycleRunner:
         #   and wait until the machine is off.
         original_claim = restorable_claim(slot_state)
         request = original_claim or find_claim_to_renew(slot_state.slot, slot_state.claims)
+        request = request or find_interrupted_claim(slot_state.slot, slot_state.claims)
         annotation = PowerTest(
             until=self._deadline,
             previous_claim_source=original_claim.spec.request.call if original_claim else None,

@@ -19,10 +19,11 @@ from homelab_api.v2alpha1 import PowerState, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open_ended
-from homelab_autoscaler.claim.sources import MANUAL, WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.takeover import Stage, Taker
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.lifecycle.shed_claims import record_for, request_for, restore_request
+from homelab_autoscaler.lifecycle.standing_request import resume_request
 from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
@@ -53,7 +54,7 @@ def find_manual_request(snapshot: SlotSnapshot, operator: SourceState) -> NodeCl
 def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = False) -> ClaimRequest | None:
     """Return the claim that follows the owning claim, or None if the machine is to be shut down when that claim ends.
 
-    A shed claim comes first, then a manual request and the intents of the other sources. The `claim` command and
+    A shed claim comes first, then a manual request, a standing request and the other sources. The `claim` command and
     Cluster Autoscaler create their own successors. `slot_controller_only` is as in `IntentInput.intents`.
     """
     snapshot, operator = inputs.snapshot, inputs.operator
@@ -65,7 +66,8 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     if (restored := restore_request(snapshot, operator)) is not None:
         # Only the drain of a running machine is aborted by a handover. Any other shutdown has to end first.
         return restored if snapshot.is_kubelet_running or not snapshot.shutdown_record.in_progress else None
-    if _must_power_off(snapshot, has_manual_request=manual is not None):
+    resumed = resume_request(snapshot, operator)
+    if _must_power_off(snapshot, resumed, has_manual_request=manual is not None):
         return None
     if manual is not None:
         inherited = {ANNOTATION_OUTSIDE_WINDOW, names.ANNOTATION_POOL_CLAIM}
@@ -73,8 +75,8 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
         return ClaimRequest(
             MANUAL, manual.spec.max_node_provision_time, annotations=annotations, requested_by=manual.spec.requested_by
         )
-    if slot.spec.paused or operator.schedule_objection(snapshot, None):
-        return None
+    if resumed is not None or slot.spec.paused or operator.schedule_objection(snapshot, None):
+        return resumed
     intents = inputs.intents(slot_controller_only=slot_controller_only)
     may_hand_over = not slot_controller_only and (snapshot.owning_claim is not None or snapshot.may_be_running)
     requests = (intent.request or (intent.successor if may_hand_over else None) for intent in intents)
@@ -116,7 +118,7 @@ def successor_due_at(snapshot: SlotSnapshot, request: ClaimRequest, settings: Se
 
 def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: datetime | None) -> str:
     """Return a message that states who requests the machine, and when it gets its next claim."""
-    if request.waits_for_node:
+    if request.waits_for_node and request.source not in {ADOPTION, MANUAL}:
         return (
             f"pods still need the machine, but {snapshot.unusable_reason}. The power-off waits for at most a day. Fix "
             f"the node, or run `homelab-autoscaler keep-off {snapshot.slot.name}` to evict the pods and keep it off"
@@ -132,7 +134,7 @@ def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: da
     return f"{requested}. It gets a new claim {when}as soon as its node is Ready"
 
 
-def _must_power_off(snapshot: SlotSnapshot, *, has_manual_request: bool) -> bool:
+def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has_manual_request: bool) -> bool:
     """Return whether the way in which the last claim ended rules out a handover."""
     claim = snapshot.owning_claim
     if snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NOBODY, Taker.USER}:
@@ -140,9 +142,9 @@ def _must_power_off(snapshot: SlotSnapshot, *, has_manual_request: bool) -> bool
     if claim is None or claim.active or claim.status.reason is Reason.SUPERSEDED:
         return False
     if snapshot.is_kubelet_running:
-        return _is_failed_boot(snapshot, claim)
+        return resumed is None and _is_failed_boot(snapshot, claim)
     # After a power cut, the machine may start to boot at any moment. A shutdown between two renewals could hit it.
-    return not (has_manual_request and (claim.is_successor or claim.status.ready_at is not None))
+    return not ((has_manual_request or resumed) and (claim.is_successor or claim.status.ready_at is not None))
 
 
 def _is_failed_boot(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:

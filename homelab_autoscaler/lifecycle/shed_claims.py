@@ -8,7 +8,7 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.sources import SOURCES, source_of
+from homelab_autoscaler.claim.sources import RESUMED_ADOPTION, SOURCES, source_of
 from homelab_autoscaler.claim.transitions import is_deleted_by_user
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.slot.annotation_values import read_time
@@ -26,7 +26,8 @@ def record_for(claim: NodeClaim) -> ShedClaim | None:
         return None
     spec, outside_window = claim.spec, claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
     pool_claim = read_time(claim.metadata.annotations.get(names.ANNOTATION_POOL_CLAIM))
-    return ShedClaim(claim.uid, spec.request.call, spec.expires_at, spec.requested_by, outside_window, pool_claim)
+    requested_by = None if spec.requested_by == RESUMED_ADOPTION else spec.requested_by
+    return ShedClaim(claim.uid, spec.request.call, spec.expires_at, requested_by, outside_window, pool_claim)
 
 
 def valid_record(snapshot: SlotSnapshot, operator: SourceState) -> ShedClaim | None:

@@ -43,6 +43,7 @@ from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_claim_shutdown
 from homelab_autoscaler.slot.reclaim_request import is_created_before_return_grace_end
+from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import LastClaim
@@ -330,7 +331,7 @@ def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, clai
     delete_at = finished_at + timedelta(seconds=ttl)
     if snapshot.now < delete_at:
         return delete_at
-    if carries_request(snapshot.slot, claim):
+    if carries_request(snapshot.slot, claim) or find_interrupted_claim(snapshot.slot, [claim]):
         return None
     if _has_unfinished_job(snapshot, claim):
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)

@@ -18,10 +18,12 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import handover
 from homelab_autoscaler.lifecycle.intent import IntentInput
+from homelab_autoscaler.lifecycle.standing_request import find_standing_request
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.slot.manual_request import ManualRequest
 from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.standing_request import StandingRequest
 from homelab_autoscaler.ups.shedding import desired_record
 
 if TYPE_CHECKING:
@@ -38,7 +40,7 @@ log = structlog.get_logger(__name__)
 
 
 def record_requests(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
-    """Update the slot's `manual-request` and `shed-claim` annotations. An invalid value is removed."""
+    """Update the slot's `manual-request`, `standing-request` and `shed-claim` annotations. Remove invalid values."""
     is_outdated = _annotation_changes(cached, deps.settings, deps.operator)
     snapshot = deps.uncached_snapshots.read(*cached.key) if is_outdated else None
     if snapshot is None:
@@ -51,7 +53,8 @@ def record_requests(deps: ControllerDependencies, cached: SlotSnapshot) -> StepR
 def _annotation_changes(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> dict[str, str | None]:
     claim, shed = handover.find_manual_request(snapshot, operator), desired_record(snapshot, settings, operator)
     request = ManualRequest(claim.uid) if claim else None
-    return ManualRequest.changes(snapshot.slot, request) | ShedClaim.changes(snapshot.slot, shed)
+    standing = StandingRequest.changes(snapshot.slot, find_standing_request(snapshot, operator))
+    return ManualRequest.changes(snapshot.slot, request) | standing | ShedClaim.changes(snapshot.slot, shed)
 
 
 def release_unwanted_claim(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:

@@ -55,6 +55,7 @@ from homelab_autoscaler.schedule.slot_schedule import has_grace_period
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 from homelab_autoscaler.ups.state import resume_annotation
 from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
 from homelab_autoscaler.views.explain.expiry import describe_expiry
@@ -224,6 +225,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     if not is_claimed and find_claim_to_renew(snapshot.slot, snapshot.claims):
         return "A user has claimed it without an end, so the operator keeps claiming it until you run `unclaim`."
     stays_off = f"It stays off until {describe_requesters(snapshot.group)} claims it."
+    stays_off += " If you power it on, it stays on." if find_interrupted_claim(snapshot.slot, snapshot.claims) else ""
     powers_on = "The operator powers it on."
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
     if snapshot.slot.spec.paused:

@@ -70,7 +70,7 @@ def test_startup_cancelled_around_power_on_leaves_machine_off(cluster):
 
 @pytest.mark.slow
 def test_force_deleted_running_pod_counts_as_having_run(cluster):
-    cluster.add_machine()
+    cluster.add_machine(never_boots=True)
     cluster.set_power_script("on", "m", hangs=True)
     claim = cluster.create_claim()
     cluster.until("running", lambda: "on" in job_commands(cluster), within=60)

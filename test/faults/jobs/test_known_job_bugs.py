@@ -24,7 +24,10 @@ def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
     pod = next(entry for entry in cluster.pods() if entry.status.phase == "Running")
     cluster.client.delete(Pod, pod.name, "lab", grace_period=0)
     cluster.scripts.scripts.clear()
-    cluster.until("ended", lambda: cluster.phase(claim) in {"failed", "gone"})
+    if command == "on":
+        cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+        cluster.delete_claim(claim)
+    cluster.until("ended", lambda: cluster.phase(claim) == "gone")
     cluster.until("off", lambda: cluster.power() == "off", within=300)
     cluster.run(900)
     runs = [job_name for _, _, job_name in cluster.scripts.runs]

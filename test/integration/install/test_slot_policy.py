@@ -19,6 +19,7 @@ RECORDS = {
     f"{names.GROUP}/{name}": "from the operator"
     for name in (
         "manual-request",
+        "standing-request",
         "remembered-node",
         "power-on-record",
         "pending-shutdown",

@@ -142,6 +142,7 @@ class VirtualPool(PoolClient):
         self.settings = cluster.settings
         self.targets: list[TargetRead] = []
         self.ups = cluster.ups
+        self.set_power_script = cluster.set_power_script
         self._cluster = cluster
 
     def until(self, what: str, predicate: Callable[[], bool], limit: float = 7200) -> None:

@@ -33,6 +33,7 @@ EXAMPLES = {
     "shared-devices": {"devices": [{"digest": "d", "otherSlotUid": "s"}]},
     "shed-claim": {"claimUid": "c", "call": "Manual", "expiresAt": None, "outsideWindow": True},
     "shutdown-record": {"recentShutdownTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
+    "standing-request": {"claimUid": "c", "untested": True},
     "wake-backoff": {"outcomes": {"apps/1f": "Unused"}, "backoffs": {"apps/*": {"failures": 1, "until": TIME}}},
 }
 RECORDS = {key.partition("/")[2]: record_type for key, record_type in record_types().items()}

@@ -1773,6 +1773,9 @@ spec:
     - expression: '!(''infra.homecluster.dev/shutdown-record'' in variables.after) || ''infra.homecluster.dev/shutdown-record'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-record''] == variables.after[''infra.homecluster.dev/shutdown-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/standing-request'' in variables.after) || ''infra.homecluster.dev/standing-request'' in variables.before && variables.before[''infra.homecluster.dev/standing-request''] == variables.after[''infra.homecluster.dev/standing-request'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/standing-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff'' in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden

@@ -10,6 +10,7 @@ from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.rollouts import ROLLOUT_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
+from harness.scenarios.staying_on import STAYING_ON_SCENARIOS
 from harness.scenarios.take_back import TAKE_BACK_SCENARIOS
 from harness.scenarios.ups import UPS_SCENARIOS
 from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
@@ -23,6 +24,7 @@ FEATURES = {
     "take back": TAKE_BACK_SCENARIOS,
     "reclaims": RECLAIM_SCENARIOS,
     "manual power-on": MANUAL_POWER_ON_SCENARIOS,
+    "staying on": STAYING_ON_SCENARIOS,
     "ups": UPS_SCENARIOS,
     "maintenance": MAINTENANCE_SCENARIOS,
     "wake on demand": WAKE_SCENARIOS,
