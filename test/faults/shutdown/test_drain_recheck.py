@@ -205,18 +205,17 @@ def test_node_replaced_before_unsuspend_is_drained_too(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("end_reason", "suggests_claim"), [("NodeDeleted", True), ("DeletedByHand", False)])
-def test_restored_cordon_suggests_a_claim_only_if_that_stops_the_drain(cluster, end_reason, suggests_claim):
+def test_restored_cordon_suggests_a_claim(cluster):
     cluster.add_machine(boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
-    cluster.delete_claim(claim, end_reason)
+    cluster.delete_claim(claim, "DeletedByHand")
     cluster.run(2)
     uncordon(cluster)
     cluster.run(3)
     (event,) = [entry for entry in cluster.reported if entry.reason == "CordonRestored"]
-    assert ("homelab-autoscaler claim" in event.message) is suggests_claim
+    assert "homelab-autoscaler claim" in event.message
 
 
 @pytest.mark.exhaustive

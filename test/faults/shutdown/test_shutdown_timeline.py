@@ -126,7 +126,7 @@ class TestDrain:
         named = "; ".join(f"lab/{name}: eviction failed: {RBAC_DENIAL.message}" for name in "abc")
         end = (
             "The drain times out at 2026-03-04T09:01:20Z. After that, the operator tries to delete the remaining "
-            "pods and powers off the machine"
+            "pods and powers off the machine. To cancel the shutdown, run `homelab-autoscaler claim m`"
         )
         assert condition_details(cluster, "DrainBlocked") == ("PodsNotEvicted", f"{named} and 1 more. {end}")
         run_to(cluster, 21)
