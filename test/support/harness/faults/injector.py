@@ -111,6 +111,7 @@ class NameNormalizer:
         target = self.normalize(path.partition("?")[0])
         group_prefix = "core/" if target.startswith("/api/") else ""
         target = group_prefix + _API_PREFIX.sub("", target)
+        target = re.sub(r"-\w{10}-\w{5}/eviction$", "/eviction", target)  # A Deployment's pods have random names.
         if "cluster.x-k8s.io/" in path and "dryRun" in path:
             target += "?dryRun"  # Otherwise the real create would count as a repeat and get no fault.
         content = orjson.loads(body) if body and method == "PATCH" else {}

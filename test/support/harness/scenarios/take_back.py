@@ -87,6 +87,7 @@ def _run_pod(pool: VirtualPool, machine: str) -> timedelta:
     pool.until("the pod is scheduled", lambda: bool(pool.client.get(Pod, "work", pool.namespace).spec.node_name))
     waited = pool.clock.now() - created_at
     _wait_for_successor(pool)
+    pool.pass_time(10)  # A pod that is deleted before it has run counts as a wasted wake.
     pool.fail_shutdowns(None)
     pool.client.delete(Pod, "work", pool.namespace)
     return waited
