@@ -94,7 +94,7 @@ def _command_sections(group: Any, parent_path: tuple[str, ...], common_flags: st
         sections: dict[str, list[Any]] = {"": []}
         for parameter in command.params:
             heading = _heading(parameter)
-            is_common = _parameter_row(parameter) in common_flags
+            is_common = not parameter.hidden and _parameter_row(parameter) in common_flags
             is_setting = name == "manager" and parameter.name in Settings.model_fields
             if not (parameter.hidden or is_common or is_setting):
                 sections.setdefault(heading, []).append(parameter)

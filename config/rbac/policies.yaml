@@ -1133,7 +1133,7 @@ spec:
       (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/''))
       && !(oldObject == null && key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from'']
       || key == ''infra.homecluster.dev/pool-claim'' || key == ''infra.homecluster.dev/end-reason'' && key in variables.after
-      && variables.after[key] == ''DeletedByHand''))'
+      && variables.after[key] in [''Unclaimed'', ''DeletedByHand'']))'
   validations:
   - expression: oldObject != null || !(object.spec.request.call in ['Schedule', 'Adopt', 'ManualPowerOn', 'WakeOnDemand',
       'Maintenance', 'Rollout'])

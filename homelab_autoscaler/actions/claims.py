@@ -21,6 +21,7 @@ from homelab_autoscaler.actions.lookup import (
     get_max_provision_time,
     unreconciled_slots_warning,
 )
+from homelab_autoscaler.actions.needs import Need, find_need
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.actions.shed_claims import forget_shed_claim, is_discard_request
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
@@ -28,7 +29,9 @@ from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, awaits_power_test, source_of
 from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
+from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, get_or_none
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
@@ -48,6 +51,8 @@ if TYPE_CHECKING:
 
 MAX_CLAIM_DURATION: Final = timedelta(days=366)
 """A later expiry is probably a typo. To keep a machine on indefinitely, claim it without an expiry."""
+_HANDOVER_TIME: Final = timedelta(seconds=3)
+"""Lets the operator finish the handover to a new claim before the next one begins."""
 
 
 def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool = False) -> Outcome:
@@ -209,14 +214,15 @@ def _outside_window_annotations(slot: Node, closed_schedule: ClosedSchedule | No
 
 
 def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manual_only: bool = False) -> Outcome:
-    """Release a claim, or a slot's active claim, so that the operator drains the machine and powers it off.
+    """Release a claim, or a slot's active claim. The machine is powered off unless a pod or schedule needs it.
 
     This also stops the operator from renewing a failed manual claim, and from restoring a claim after a power cut.
 
     Args:
         actor: The user.
         target: The claim or the slot.
-        force: Delete the pods that cannot be evicted. This also applies to a drain that is already in progress.
+        force: Power off even a needed machine, and delete the pods that cannot be evicted. This also applies to a drain
+            that is already in progress.
         manual_only: If the target is a slot, leave the claims of other sources, such as a schedule.
 
     Raises:
@@ -237,8 +243,7 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
     else:
         claims = list_claims_for_slots(client, target.namespace, {target.name})
         claims = [candidate for candidate in claims if source_of(candidate) is MANUAL or not manual_only]
-        if active := [candidate for candidate in claims if candidate.active and not is_discard_request(candidate)]:
-            released = min(active, key=lambda candidate: (candidate.deleting, candidate.name))
+        if released := find_owning_claim(entry for entry in claims if entry.active and not is_discard_request(entry)):
             _release_claim(actor, released, slot, outcome, force=force)
         elif force and _force_unclaimed_drain(client, target, claims):
             outcome.messages.append(f"{target.name} will be powered off; pods that cannot be evicted are deleted")
@@ -278,16 +283,26 @@ def delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:
 
 def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome: Outcome, *, force: bool) -> None:
     subject, slot_name = f'nodeclaim "{released.name}"', released.slot_name
+    need = find_need(actor, slot) if slot and not released.deleting else None
+    result = _describe_result(slot, None if force else need)
     if released.deleting:
         outcome.messages.append(f"{subject} is already released; see `homelab-autoscaler explain {slot_name}`")
         outcome.summary = f"{slot_name} is already released"
+    elif need and need.is_certain and need.source is source_of(released) and not force:
+        outcome.summary = f"{slot_name} is not claimed by a user, and {result}"
+        outcome.messages.append(outcome.summary)
     else:
-        ClaimFactory(actor.client, actor.clock, actor.settings).release(released, Reason.DELETED_BY_HAND)
-        result = f"will be drained and powered off{power_off_caveat(slot) if slot else ''}"
+        _end_request(actor, released, need, force=force)
+        outcome.written = released
         outcome.messages.append(f"{subject} released; {slot_name} {result}")
         outcome.summary = f"{slot_name} is released, and {result}"
+    keep_off = f"run `homelab-autoscaler keep-off {slot_name}`"
     if not force:
+        if need and need.is_certain:
+            outcome.messages.append(f"to power it off anyway, {keep_off}")
         return
+    if need and need.pod:
+        outcome.warn(f"{need.description} needs {slot_name}, and may wake it again. To prevent that, {keep_off}.")
     # Request force only after the release. In the other order, an interrupted action would leave the request on an
     # active claim, and a later release would delete pods unexpectedly.
     try:
@@ -295,6 +310,24 @@ def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome
     except ApiError as error:
         raise ActionError(f"{subject} is released, but its drain could not be forced: {error}") from error
     outcome.messages.append(f"pods on {slot_name} that cannot be evicted are deleted")
+
+
+def _end_request(actor: Actor, released: NodeClaim, need: Need | None, *, force: bool) -> None:
+    if need and not force and not released.committed and source_of(released) in {MANUAL, MANUAL_POWER_ON}:
+        # Without a finalizer, a deleted claim would disappear before the operator sees why it has ended.
+        delay = _HANDOVER_TIME if released.is_successor else timedelta()
+        update_claim(actor, released, actor.clock.now().replace(microsecond=0) + delay, {})
+    else:
+        factory = ClaimFactory(actor.client, actor.clock, actor.settings)
+        factory.release(released, Reason.DELETED_BY_HAND if force else Reason.UNCLAIMED)
+
+
+def _describe_result(slot: Node | None, need: Need | None) -> str:
+    """Return what happens to a released machine, worded to follow its name."""
+    if need and need.is_certain:
+        return f"stays on for {need.description}"
+    unless = f", unless {need.description} needs it" if need else ""
+    return f"will be drained and powered off{power_off_caveat(slot) if slot else ''}{unless}"
 
 
 def _force_unclaimed_drain(client: Client, slot: Node, claims: list[NodeClaim]) -> bool:
@@ -311,6 +344,9 @@ def _force_unclaimed_drain(client: Client, slot: Node, claims: list[NodeClaim]) 
 
 
 def _request_force(client: Client, target: NodeClaim | Node, value: str) -> None:
-    metadata = {"uid": target.uid, "annotations": {names.ANNOTATION_FORCE_DRAIN: value}}
+    annotations = {names.ANNOTATION_FORCE_DRAIN: value}
+    if isinstance(target, NodeClaim) and end_reason(target) is Reason.UNCLAIMED:
+        annotations[names.ANNOTATION_END_REASON] = Reason.DELETED_BY_HAND  # No pod or schedule takes over any more.
+    metadata = {"uid": target.uid, "annotations": annotations}
     with suppress(NotFoundError):  # A claim that never had its machine disappears as soon as it is released.
         client.patch(type(target), target.name, target.namespace, MergePatch({"metadata": metadata}))

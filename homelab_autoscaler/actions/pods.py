@@ -1,4 +1,4 @@
-"""Lists the pods that an action would remove or that would undo it, so that the user can confirm it."""
+"""Lists the pods that an action would remove, so that the user can confirm it."""
 
 from __future__ import annotations
 
@@ -12,12 +12,7 @@ from homelab_api.v2alpha1 import (
     Node,
 )
 from homelab_autoscaler.actions.errors import ActionError
-from homelab_autoscaler.actions.lookup import find_pool
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.demand.cluster import read_cluster_view
-from homelab_autoscaler.demand.idle import stored_needing_pod
-from homelab_autoscaler.demand.plan import WakePlanner
-from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle.shutdown.eviction import list_unfinished_pods, needs_ejection, needs_eviction
 from homelab_autoscaler.lifecycle.slot_objects import recorded_node_name
 from homelab_autoscaler.runtime import ApiError, Client, ForbiddenError
@@ -28,20 +23,13 @@ from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import (
     read_kubeconfig,
 )
 from homelab_autoscaler.schedule.backend.capi.workload.transport import GuardedTransport
-from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
-from homelab_autoscaler.slot.keep_off import find_keep_off
-from homelab_autoscaler.views.demand import reported_trigger
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-    from datetime import datetime
 
     from homelab_api.core import Pod
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.actions.base import Actor
-    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-    from homelab_autoscaler.demand.trigger import Trigger
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,33 +67,6 @@ def require_known_node(target: Node | ScheduledMachine) -> None:
 
 def _has_unknown_node(machine: ScheduledMachine) -> bool:
     return machine.status.node_ref is not None and not machine.status.node_ref.uid
-
-
-def find_waking_pod(actor: Actor, slot: Node) -> str:
-    """Return `NAMESPACE/NAME` of a pod that would wake the machine again after a release, or "" if none is known."""
-    group, now = find_pool(actor.client, slot), actor.clock.now()
-    if group is None or group.spec.wake_on_demand is None or slot.spec.paused or find_keep_off(slot, now):
-        return ""
-    try:
-        view = read_cluster_view(actor.client, slot.namespace)
-    except ApiError:  # For example, the user may not list pods. The claim may still name one.
-        claims = list_claims_for_slots(actor.client, slot.namespace, {slot.name})
-        return next((stored_needing_pod(claim) for claim in claims if claim.wants_machine), "")
-    trigger = reported_trigger([group])
-    usage, plan = Usage(view, trigger, now), WakePlanner(view, trigger, actor.settings, now).plan()
-    replaced = [pod for pod in usage.pods_to_evict(slot) if _may_wake_once_replaced(pod, group, trigger, now)]
-    fitting = usage.find_fitting(slot, replaced)
-    pods = [pod for pod in replaced if pod.uid not in fitting]
-    pods += [pod for pod, claim in plan.waiting if claim.slot_name == slot.name]
-    return min((pod.key for pod in pods), default="")
-
-
-def _may_wake_once_replaced(pod: PodSummary, group: Group, trigger: Trigger, now: datetime) -> bool:
-    """Return whether the evicted pod gets a replacement, and that may wake a machine if it fits nowhere."""
-    pending = pod.model_copy(update={"state": pod.state._replace(node_name="", unschedulable_since=now)})
-    return bool(pod.controller_kind) and not (
-        trigger.why_ignored(pending) or is_ignored(pod, group) or is_instance_manager(pod)
-    )
 
 
 def _list_pods(actor: Actor, target: Node | ScheduledMachine, is_removed: Callable[[Pod], bool]) -> AffectedPods:

@@ -94,6 +94,8 @@ def needs_summary(claim: NodeClaim, last_claim: LastClaim | None) -> bool:
         return False
     if last_claim.finished_at is None:
         return True
+    if claim.status.finished_at == last_claim.finished_at:  # Timestamps have whole seconds.
+        return claim.predecessor_uid == last_claim.uid
     return claim.status.finished_at is not None and claim.status.finished_at > last_claim.finished_at
 
 

@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import PowerState
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusable_reason
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.keep_off import find_keep_off
@@ -154,10 +155,17 @@ def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
     return _has_reusable_startup(inputs) or unusable_reason(inputs.node, taints, ignore_own_cordon=True) is None
 
 
+def has_ended_during_boot(claim: NodeClaim) -> bool:
+    """Return whether the claim has expired or was unclaimed while its machine is booting."""
+    is_booting = claim.phase is ClaimPhase.BOOTING
+    return is_booting and claim.deleting and end_reason(claim) in {Reason.EXPIRED, Reason.UNCLAIMED}
+
+
 def _has_reusable_startup(inputs: AvailabilityInput) -> bool:
     """Return whether the machine is booting for a claim that any source may replace, and will then accept pods."""
-    is_booting = any(claim.is_starting_up for claim in inputs.claims) and Takeover(inputs.slot, inputs.claims).allows()
-    return is_booting and not (inputs.node and has_foreign_cordon(inputs.node))
+    is_booting = any(claim.is_starting_up or has_ended_during_boot(claim) for claim in inputs.claims)
+    is_offered = is_booting and Takeover(inputs.slot, inputs.claims).allows()
+    return is_offered and not (inputs.node and has_foreign_cordon(inputs.node))
 
 
 def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:

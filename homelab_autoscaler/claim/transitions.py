@@ -32,6 +32,7 @@ RELEASE_REASONS: Final = frozenset(
         Reason.NODE_DELETED,
         Reason.CANCELLED_BY_DECREASE,
         Reason.DELETED_BY_HAND,
+        Reason.UNCLAIMED,
         Reason.SCHEDULE_ENDED,
         Reason.KILL_SWITCH,
         Reason.KEPT_OFF,
@@ -100,6 +101,11 @@ def end_reason(claim: NodeClaim) -> Reason:
     if value in RELEASE_REASONS:
         return Reason(value)
     return _SCALE_DOWN_REASONS.get(claim.spec.request.call, Reason.DELETED_BY_HAND)
+
+
+def is_released_by_user(claim: NodeClaim) -> bool:
+    """Return whether a user has unclaimed or deleted the claim. No grace period follows, and it is not restored."""
+    return claim.deleting and end_reason(claim) in {Reason.UNCLAIMED, Reason.DELETED_BY_HAND}
 
 
 def is_deleted_by_user(claim: NodeClaim) -> bool:

@@ -53,7 +53,7 @@ COMMANDS: Final = {
     "web-login": CommandEntry(_VIEW, "web_login", "Sign a phone in to the web UI with a QR code."),
     "energy": CommandEntry(_VIEW, "energy", "Show uptime, energy use, cost and savings."),
     "claim": CommandEntry(_CONTROL, "claim", "Power on machines and keep them on."),
-    "unclaim": CommandEntry(_CONTROL, "claim", "Release claims, so that the machines power off.", "unclaim_app"),
+    "unclaim": CommandEntry(_CONTROL, "claim", "Release machines that you no longer need.", "unclaim_app"),
     "keep-off": CommandEntry(_CONTROL, "claim", "Power off machines and let nothing wake them.", "keep_off_app"),
     "reclaim": CommandEntry(_CONTROL, "reclaim", "Take machines out of the cluster now and leave them on."),
     "return": CommandEntry(_CONTROL, "reclaim", "Return reclaimed machines to their pool.", "return_app"),

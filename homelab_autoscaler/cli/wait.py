@@ -48,11 +48,13 @@ class Goal:
         state: Completes the sentence "NAME is ...".
         progress: Returns what is happening now, or None once the state is reached. It raises CommandError if the state
             can no longer be reached.
+        describe: Returns what replaces `state` once it is reached, if the wait can end in several ways.
     """
 
     target: KubeObject
     state: str
     progress: Callable[[PoolSnapshot], str | None]
+    describe: Callable[[PoolSnapshot], str] | None = None
 
 
 def actor_for(cluster: Cluster) -> Actor:
@@ -63,7 +65,7 @@ def actor_for(cluster: Cluster) -> Actor:
 def print_outcome(outcome: Outcome) -> None:
     """Print an action's messages on stdout, and its warnings on stderr."""
     for message in outcome.messages:
-        typer.echo(message)
+        typer.echo(as_invoked(message))
     for message in outcome.warnings:
         warn(message)
 
@@ -136,7 +138,8 @@ def _wait(cluster: Cluster, goals: list[Goal], timeout: float) -> list[str]:
                 del pending[index]
                 continue
             if progress is None:
-                typer.echo(f"{format_age(elapsed):>6}  {goal.target.name} is {goal.state}")
+                state = goal.describe(snapshots[goal.target.namespace]) if goal.describe else goal.state
+                typer.echo(f"{format_age(elapsed):>6}  {goal.target.name} is {state}")
                 del pending[index]
             elif progress != previous:
                 typer.echo(f"{format_age(elapsed):>6}  {goal.target.name}  {as_invoked(progress)}")

@@ -18,7 +18,7 @@ from homelab_api.v2alpha1 import PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.takeover import Stage
-from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_deleted_by_user
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_by_user
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
@@ -262,7 +262,7 @@ def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
     claim = snapshot.owning_claim
     is_kept_off = snapshot.keep_off and claim and claim.deleting and end_reason(claim) is Reason.KEPT_OFF
     # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
-    is_released = not snapshot.slot.deleting and claim and (is_deleted_by_user(claim) or is_kept_off)
+    is_released = not snapshot.slot.deleting and claim and (is_released_by_user(claim) or is_kept_off)
     return bool(is_released) or is_kill_switch_on(snapshot) or snapshot.takeover.is_forced
 
 

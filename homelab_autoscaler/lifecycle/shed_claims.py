@@ -9,7 +9,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import RESUMED_ADOPTION, SOURCES, source_of
-from homelab_autoscaler.claim.transitions import is_deleted_by_user
+from homelab_autoscaler.claim.transitions import is_released_by_user
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.slot.annotation_values import read_time
 from homelab_autoscaler.slot.shed_claim import ShedClaim
@@ -39,7 +39,7 @@ def valid_record(snapshot: SlotSnapshot, operator: SourceState) -> ShedClaim | N
         return None
     if snapshot.is_reclaimed or snapshot.keep_off or is_kill_switch_on(snapshot):
         return None
-    if claim is not None and (claim.wants_machine or is_deleted_by_user(claim)):
+    if claim is not None and (claim.wants_machine or is_released_by_user(claim)):
         return None
     obeys_window = snapshot.power_cut is None and not record.outside_window
     return None if obeys_window and operator.schedule_objection(snapshot, None) else record

@@ -303,7 +303,7 @@ class SlotObjects:
 
 def is_deleted_automatically(claim: NodeClaim) -> bool:
     """Return whether a schedule or the autoscaler, and not a person, is deleting the claim."""
-    return claim.deleting and end_reason(claim) not in {Reason.DELETED_BY_HAND, Reason.KEPT_OFF}
+    return claim.deleting and end_reason(claim) not in {Reason.UNCLAIMED, Reason.DELETED_BY_HAND, Reason.KEPT_OFF}
 
 
 def claim_if_responsible(claim: NodeClaim | None) -> NodeClaim | None:

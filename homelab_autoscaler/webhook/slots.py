@@ -122,7 +122,7 @@ class SlotValidator:
             if claim.active:
                 text = (
                     f"Forbidden: cannot be changed while the slot has an active NodeClaim. Run `homelab-autoscaler "
-                    f"unclaim {slot.name}` first"
+                    f"keep-off {slot.name} --wait` first"
                 )
                 yield FieldCause(_NODE_NAME_PATH, text, "FieldValueForbidden")
                 return

@@ -109,7 +109,7 @@ def test_machine_is_claimed_until_a_local_time_and_released(sign_in, homelab, ma
     assert claims(homelab, machine) == []
 
 
-def test_power_off_names_the_waking_pod_and_offers_keep_off(sign_in, homelab, alice, machine):
+def test_power_off_names_the_pod_that_needs_the_machine_and_offers_keep_off(sign_in, homelab, alice, machine):
     homelab.plane.client.patch(f"{homelab.path('Group')}/{machine}", {"spec": {"wakeOnDemand": {}}})
     alice.act(f"machines/homelab/{machine}/claim")
     container = {"name": "app", "image": "app", "resources": {"requests": {"cpu": "64"}}}
@@ -119,7 +119,7 @@ def test_power_off_names_the_waking_pod_and_offers_keep_off(sign_in, homelab, al
     page = sign_in(**PHONE)
     row(page, machine).locator("summary").tap()
     row(page, machine).get_by_role("link", name="Power off").tap()
-    expect(page.locator("#wake")).to_contain_text(f"Pod homelab/on-{machine} needs {machine}")
+    expect(page.locator("#wake")).to_contain_text(f"{machine} stays on for pod homelab/on-{machine}")
     assert_usable(page)
     page.get_by_role("link", name="Keep off instead").tap()
     expect(page.get_by_role("heading", level=1)).to_contain_text("Keep off")

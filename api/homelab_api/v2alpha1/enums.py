@@ -207,6 +207,7 @@ class Reason(StrEnum):
     NODE_DELETED = "NodeDeleted"
     CANCELLED_BY_DECREASE = "CancelledByDecreaseTargetSize"
     DELETED_BY_HAND = "DeletedByHand"
+    UNCLAIMED = "Unclaimed"
     SCHEDULE_ENDED = "ScheduleEnded"
     KILL_SWITCH = "KillSwitch"
     KEPT_OFF = "KeptOff"

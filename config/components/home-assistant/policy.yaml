@@ -79,7 +79,7 @@ spec:
       variables.new.spec.all(key, key in ['expiresAt'] || key in variables.old.spec && variables.old.spec[key] ==
       variables.new.spec[key]) && variables.old.spec.all(key, key in ['expiresAt'] || key in variables.new.spec)
       && variables.changed.all(key, key == 'infra.homecluster.dev/end-reason' && key in variables.after && variables.after[key]
-      == 'DeletedByHand'))
+      in ['Unclaimed', 'DeletedByHand']))
     message: the ServiceAccount homelab-autoscaler-home-assistant can change only the expiry and the end reason
       of a claim that is manual
     reason: Forbidden

@@ -70,7 +70,8 @@ spec:
       'generation', 'managedFields', 'resourceVersion'] || key in dyn(object.metadata)) && variables.new.spec.all(key,
       key in ['expiresAt'] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) &&
       variables.old.spec.all(key, key in ['expiresAt'] || key in variables.new.spec) && variables.changed.all(key,
-      key == 'infra.homecluster.dev/end-reason' && key in variables.after && variables.after[key] == 'DeletedByHand'))
+      key == 'infra.homecluster.dev/end-reason' && key in variables.after && variables.after[key] in ['Unclaimed',
+      'DeletedByHand']))
     message: the ServiceAccount homelab-autoscaler-web-actions can change only the expiry and the end reason of
       a claim
     reason: Forbidden

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Annotated
@@ -20,9 +19,9 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.actions import claims, keep_offs, pool_claims
 from homelab_autoscaler.actions.errors import ClosedWindowError, NotClaimedError
-from homelab_autoscaler.actions.pods import find_waking_pod
+from homelab_autoscaler.actions.needs import find_need
 from homelab_autoscaler.actions.times import parse_future_time
-from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
+from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, describe_requester, source_of
 from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
@@ -33,7 +32,7 @@ from homelab_autoscaler.cli.connection import (
     complete_pools,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
+from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.wait import (
     Goal,
     TimeoutOption,
@@ -46,12 +45,14 @@ from homelab_autoscaler.cli.wait import (
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.slot.keep_off import find_keep_off
+from homelab_autoscaler.views.machine import find_machine
 
 if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.cli.cluster import Cluster
     from homelab_autoscaler.views.machine import MachineObjects
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 MachinesArgument = Annotated[
     list[str] | None,
@@ -200,26 +201,27 @@ def unclaim(
         ),
     ] = None,
     force: Annotated[
-        bool, typer.Option("--force", help="Delete pods that cannot be evicted, even past a PodDisruptionBudget.")
+        bool,
+        typer.Option("--force", help="Power off even a needed machine, and delete pods past a PodDisruptionBudget."),
     ] = False,
-    yes: Annotated[
-        bool, typer.Option("--yes", "-y", help="Do not ask, even if a pod would wake a machine again.")
+    _yes: Annotated[bool, typer.Option("--yes", "-y", hidden=True)] = False,  # Existing scripts pass it.
+    wait: Annotated[
+        bool, typer.Option("--wait", help="Wait until the machines are off or taken over, and show progress.")
     ] = False,
-    wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are off, and show progress.")] = False,
     timeout: TimeoutOption = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
     namespace: NamespaceOption = None,
 ) -> None:
-    """Release the active claims of machines. The operator drains the machines and powers them off.
+    """Release machines that you no longer need. The operator drains them and powers them off.
 
-    A pending pod or a schedule may claim a machine again. To prevent that, use `keep-off`. A claim
-    that a power cut has interrupted is not restored.
+    A machine stays on if its schedule needs it, or a pod does in a pool with wake on demand. To power it off anyway,
+    use `keep-off`. A claim that a power cut has interrupted is not restored.
 
-    With --pool, a machine stays on if a pod or its schedule needs it, or if you have claimed it by name.
+    With --pool, a machine also stays on if you have claimed it by name.
 
     Examples:
-        # Power off two machines and wait until they are off
+        # Release two machines and wait for the result
         homelab-autoscaler unclaim mini-1 mini-2 --wait
 
         # Power off a machine whose drain is blocked
@@ -237,20 +239,31 @@ def unclaim(
             apply_to_each(cluster, _list_pool(cluster, pool), partial(_release_pool_claim, cluster), seconds)
         else:
             targets = [_find_claim_or_slot(cluster, name) for name in machines or ()]
-            apply_to_each(cluster, targets, partial(_release, cluster, force=force, ask=not (yes or force)), seconds)
+            apply_to_each(cluster, targets, partial(_release, cluster, force=force), seconds)
 
 
 def _release_pool_claim(cluster: Cluster, slot: Node) -> Goal | None:
     outcome = pool_claims.release(actor_for(cluster), slot)
+    if outcome.written and (need := find_need(actor_for(cluster), slot)) and need.is_certain:
+        outcome.messages = [f"{slot.name} is released, and stays on for {need.description}"]
     print_outcome(outcome)
-    released = outcome.written
-    return machine_goal(slot, "off or handed over", partial(_is_off_or_handed_over, released)) if released else None
+    return _release_goal(slot, outcome.written) if outcome.written else None
 
 
-def _is_off_or_handed_over(released: KubeObject, machine: MachineObjects) -> bool:
-    if machine.claim is not None and machine.claim.wants_machine:
-        return machine.claim.uid != released.uid
-    return _is_off(machine)
+def _release_goal(slot: Node, released: KubeObject | None) -> Goal:
+    """Return the goal that the machine is off, or that another claim has taken it over."""
+
+    def is_reached(machine: MachineObjects) -> bool:
+        current = machine.claim
+        if current is None or not current.wants_machine or find_keep_off(machine.slot, machine.at):
+            return _is_off(machine)
+        return released is None or current.uid != released.uid
+
+    def describe(snapshot: PoolSnapshot) -> str:
+        machine = find_machine(snapshot, slot.namespace, slot.name)
+        return f"taken over by {describe_requester(machine.claim)}" if machine and machine.claim else "off"
+
+    return replace(machine_goal(slot, "off", is_reached), describe=describe)
 
 
 def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
@@ -259,31 +272,17 @@ def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
     return cluster.select_one(name, active) if active else cluster.find(Node, name)
 
 
-def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool, ask: bool) -> Goal | None:
+def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal | None:
     slot = claims.find_slot(cluster.client, target)
-    if slot and _offer_keep_off(cluster, slot, ask=ask):
-        return _keep_off(cluster, None, slot)
     try:
-        print_outcome(claims.release(actor_for(cluster), target, force=force))
+        outcome = claims.release(actor_for(cluster), target, force=force)
     except NotClaimedError as error:
         explain = cluster.command("explain", target.name)
         raise CommandError(f"{error} If it is still on, run `{explain}` to see why.") from error
-    return machine_goal(slot, "off", _is_off) if slot else None
-
-
-def _offer_keep_off(cluster: Cluster, slot: Node, *, ask: bool) -> bool:
-    """Warn of a pod that would wake the machine again, and return whether the user wants to keep it off instead."""
-    if not (pod := find_waking_pod(actor_for(cluster), slot)):
-        return False
-    command = cluster.command("keep-off", slot.name)
-    warn(f"pod {pod} needs {slot.name}, and would wake it again. To prevent that, run `{command}`.")
-    if not (ask and sys.stdin.isatty()):
-        return False
-    if typer.confirm(f"Keep {slot.name} off until you undo that?", err=True):
-        return True
-    if not typer.confirm(f"Power off {slot.name} anyway?", err=True):
-        raise CommandError(f"canceled. {slot.name} was not released.")
-    return False
+    print_outcome(outcome)
+    if slot is None:
+        return None
+    return machine_goal(slot, "off", _is_off) if force else _release_goal(slot, outcome.written)
 
 
 def _is_off(machine: MachineObjects) -> bool:
@@ -327,7 +326,7 @@ def keep_off(
     context: ContextOption = None,
     namespace: NamespaceOption = None,
 ) -> None:
-    """Power off machines as `unclaim` does, and let no pod, schedule or other source power them on again.
+    """Drain and power off machines, and let no pod, schedule or other source power them on again.
 
     Without --for or --until, this lasts until you undo it or run `claim` with the name of the machine.
 

@@ -42,7 +42,7 @@ app = App()
 def power() -> None:
     """Check and test the power control of machines.
 
-    To power a machine on or off, use `claim` and `unclaim`.
+    To power a machine on or off, use `claim`, `unclaim` and `keep-off`.
 
     Examples:
         # Check the Secrets and logins of all machines

@@ -5,11 +5,12 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.claim.availability import has_ended_during_boot
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.idle import plan_releases, pod_successor, stays_on_for_pods
 from homelab_autoscaler.demand.idle_claims import is_candidate
-from homelab_autoscaler.demand.plan import min_size_request
+from homelab_autoscaler.demand.plan import WakePlanner, min_size_request
 from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle.intent import Intent
 from homelab_autoscaler.runtime import IncompleteListError
@@ -41,7 +42,7 @@ class DemandIntent:
         snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
         if claim is not None and is_candidate(claim, snapshot.group):
             return self._idle_release(inputs, claim.uid)
-        successor = _keep_min_size(inputs)
+        successor = _keep_min_size(inputs) or self._continue_boot(inputs)
         if successor is None and stays_on_for_pods(snapshot, inputs.settings):
             successor = pod_successor(snapshot, self._find_requester(inputs))
         return Intent(request=self.planned.get(key_of(snapshot.slot)), successor=successor)
@@ -53,6 +54,14 @@ class DemandIntent:
         release = next((candidate.release(now) for candidate in plan if candidate.claim.uid == claim_uid), None)
         # Pods do not trigger a reconcile of the slot.
         return Intent(release=release, recheck_at=now + timedelta(seconds=inputs.settings.retry_interval))
+
+    def _continue_boot(self, inputs: IntentInput) -> ClaimRequest | None:
+        """Request a machine that is released during its boot, if it would otherwise be woken again."""
+        snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+        if claim is None or not has_ended_during_boot(claim) or (view := self.workloads.view()) is None:
+            return None
+        wakes = WakePlanner(view, self._trigger, inputs.settings, snapshot.now).plan().wakes
+        return next((wake.request for wake in wakes if wake.slot.uid == snapshot.slot.uid), None)
 
     def _find_requester(self, inputs: IntentInput) -> str:
         """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
@@ -75,7 +84,8 @@ def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:
     snapshot, group, claim = inputs.snapshot, inputs.snapshot.group, inputs.snapshot.owning_claim
     if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
         return None
-    if claim is None or not claim.active or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+    may_hand_over = (claim is not None and claim.active) or stays_on_for_pods(snapshot, inputs.settings)
+    if not may_hand_over or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
         return None
     in_target = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
     return min_size_request(group) if len(in_target - {snapshot.slot.name}) < group.spec.min_size else None

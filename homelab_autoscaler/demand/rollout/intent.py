@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 ROLLOUT_TIMEOUT: Final = timedelta(minutes=15)
 """How long one rollout keeps a running machine on at most."""
-_FINAL_REASONS: Final = STARTUP_FAILURES | {Reason.DELETED_BY_HAND, Reason.MACHINE_GONE}
+_FINAL_REASONS: Final = STARTUP_FAILURES | {Reason.DELETED_BY_HAND, Reason.UNCLAIMED, Reason.MACHINE_GONE}
 """If a claim ends for one of these reasons, the machine is not woken again for the same rollout."""
 
 

@@ -134,7 +134,7 @@ def _releases_or_extends() -> str:
     return (
         f"{changes_only_metadata('annotations')} && {changes_only(_OLD_SPEC, _NEW_SPEC, ['expiresAt'])} && "
         f"variables.changed.all(key, key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
-        f"variables.after[key] == '{Reason.DELETED_BY_HAND}')"
+        f"variables.after[key] in ['{Reason.UNCLAIMED}', '{Reason.DELETED_BY_HAND}'])"
     )
 
 

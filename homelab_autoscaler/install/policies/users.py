@@ -66,7 +66,7 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
         f"oldObject == null && key in {[names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM]} || "
         f"key == '{names.ANNOTATION_POOL_CLAIM}' || "
         f"key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
-        f"variables.after[key] == '{Reason.DELETED_BY_HAND}'"
+        f"variables.after[key] in ['{Reason.UNCLAIMED}', '{Reason.DELETED_BY_HAND}']"
     )
     allowed_without_force = {
         f"oldObject != null || object.spec.request.call in {[str(Call.MANUAL), str(Call.INCREASE_SIZE)]}": (

@@ -353,10 +353,10 @@ def _claim_actions(
     if snapshot.keep_off:
         yield commands.suggest("Allow claims again", "keep-off", slot.name, "--undo")
     elif claim is not None and claim.wants_machine:
-        release = f"Release the claim, which drains and powers off the machine{power_off_caveat(slot)}"
+        release = f"Release the claim, which powers off the machine{power_off_caveat(slot)}, unless it is needed"
         yield commands.suggest(release, "unclaim", slot.name)
-        if stored_need(claim):
-            yield commands.suggest("Power it off, and let no pod wake it again", "keep-off", slot.name)
+        if stored_need(claim) or source_of(claim) is SCHEDULE:
+            yield commands.suggest("Power it off although it is needed", "keep-off", slot.name)
     elif ShedClaim.read(slot):
         yield commands.suggest("Leave the machine off after the power cut", "unclaim", slot.name)
     elif (cut := find_power_cut(snapshot.group)) and cut.forbids_claims:

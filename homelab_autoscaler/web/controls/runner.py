@@ -95,7 +95,8 @@ class ActionRunner:
             with time_limit(self._source.clock, _TIME_LIMIT):
                 target = self._authorize(call, self._find(call))
                 offer = _require_offer(call, target)
-                return Preview(target, offer, self._preview_pods(call.user, offer), self._warn_of_wake(call, offer))
+                stays_on = self._warn_of_need(call, offer)
+                return Preview(target, offer, None if stays_on else self._preview_pods(call.user, offer), stays_on)
         except _FAILURES as error:
             raise _as_request_error(error) from error
 
@@ -166,10 +167,12 @@ class ActionRunner:
         names = tuple(name for name in pods.names if user.may_list_pods(name.partition("/")[0]))
         return PodPreview(names, len(pods.names) - len(names), pods.incomplete)
 
-    def _warn_of_wake(self, call: ActionCall, offer: Offer) -> str:
-        pod = offer.waking_pod(Actor(self._source.client, self._source.clock)) if offer.waking_pod else ""
-        subject = f"Pod {pod}" if pod and call.user.may_list_pods(pod.partition("/")[0]) else "A pod"
-        return pod and f"{subject} needs {call.name}, and would wake it again."
+    def _warn_of_need(self, call: ActionCall, offer: Offer) -> str:
+        need = offer.need(Actor(self._source.client, self._source.clock)) if offer.need else None
+        if need is None or not need.is_certain:
+            return ""
+        is_hidden = need.pod and not call.user.may_list_pods(need.pod.partition("/")[0])
+        return f"{call.name} stays on for {'a pod' if is_hidden else need.description}."
 
     def _record(self, call: ActionCall, target: Target | None, result: str, *, is_rejected: bool) -> None:
         user, action, recorder = call.user.name, call.control.action, self._source.recorder

@@ -10,7 +10,8 @@ from homelab_api.v2alpha1 import DisplayStatus, NodeClaim
 from homelab_autoscaler.actions import claims, freezes, keep_offs, reclaims, schedules
 from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.actions.errors import ClosedWindowError, InvalidInputError
-from homelab_autoscaler.actions.pods import AffectedPods, find_waking_pod, pods_to_delete, pods_to_evict
+from homelab_autoscaler.actions.needs import Need, find_need
+from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_to_evict
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, describe_requester, source_of
 from homelab_autoscaler.claim.takeover import Takeover
@@ -58,7 +59,7 @@ class Offer(NamedTuple):
         label: A short imperative, such as "Power on".
         effect: What the action does, in sentences.
         removes: Lists the pods that the action removes. None if it removes none.
-        waking_pod: Finds the pod that would undo the action. See `find_waking_pod`.
+        need: Finds what keeps the machine on despite the action.
         force: The machine's schedule is closed, so the request must set `force`.
         is_primary: The menu is highlighted and has this label.
         choices: Replaces the action's entries in the menu. Empty keeps them.
@@ -67,7 +68,7 @@ class Offer(NamedTuple):
     label: str
     effect: str
     removes: Callable[[Actor], AffectedPods] | None = None
-    waking_pod: Callable[[Actor], str] | None = None
+    need: Callable[[Actor], Need | None] | None = None
     force: bool = False
     is_primary: bool = False
     choices: tuple[MenuChoice, ...] = ()
@@ -172,13 +173,13 @@ def _claim(actor: Actor, _: User, machine: MachineTarget, body: ClaimBody) -> Ou
 def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
     slot, claim = machine.obj, machine.claim
     if claim is not None:
-        effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, is deleted. {_DRAINED}"
-        effect += " A pending pod, Cluster Autoscaler or a schedule may claim it again."
+        effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, ends. {_DRAINED}"
+        effect += " It stays on if its schedule or wake on demand needs it."
         return Offer(
             "Power off (release)",
             effect,
             lambda actor: pods_to_evict(actor, slot),
-            lambda actor: find_waking_pod(actor, slot),
+            lambda actor: find_need(actor, slot),
         )
     if ShedClaim.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
         effect = "A power cut or a failed boot ended the machine's claim, and the operator plans to boot it again."
@@ -351,7 +352,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     Control(
         Action.RELEASE,
         MachineTarget,
-        "Release a machine's claim, which drains the machine and powers it off.",
+        "Release a machine's claim, which powers the machine off unless a pod or schedule needs it.",
         ActionBody,
         _offer_release,
         lambda actor, _, machine, __: claims.release(actor, machine.claim or machine.obj),

@@ -52,7 +52,7 @@ def test_output_starts_with_the_answer_and_shows_internals_only_if_verbose(clust
         "  It stays on until its claim is released. If the claim fails, the operator claims it again.\n"
         "\n"
         "What you can do:\n"
-        "  Release the claim, which drains and powers off the machine:\n"
+        "  Release the claim, which powers off the machine, unless it is needed:\n"
         "    homelab-autoscaler unclaim m --context=lab\n"
     )
     assert explain("m") == expected

@@ -156,7 +156,11 @@ class ReclaimRequestsProcessed(Monitor):
 def _is_in_return_grace(slot: str, now: datetime, state: ReplayState) -> bool:
     until = parse_timestamp(annotations(state.objects.get(("slot", slot))).get(names.ANNOTATION_RETURN_UNTIL))
     end_reasons = {annotations(claim).get(names.ANNOTATION_END_REASON) for claim in state.claims(slot)}
-    return until is not None and now < until and end_reasons.isdisjoint({Reason.DELETED_BY_HAND, Reason.KEPT_OFF})
+    return (
+        until is not None
+        and now < until
+        and end_reasons.isdisjoint({Reason.UNCLAIMED, Reason.DELETED_BY_HAND, Reason.KEPT_OFF})
+    )
 
 
 def _needs_explicit_return(reclaim: JsonObject, state: ReplayState) -> bool:

@@ -1,0 +1,74 @@
+"""Predicts who takes a machine over when a user releases it. The operator decides that in `lifecycle/handover.py`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from homelab_api.v2alpha1 import NodeClaim
+from homelab_autoscaler.actions.lookup import find_pool, list_slot_schedules
+from homelab_autoscaler.claim.sources import SCHEDULE, WAKE_ON_DEMAND, is_in_target
+from homelab_autoscaler.demand.cluster import read_cluster_view
+from homelab_autoscaler.demand.idle import stored_needing_pod
+from homelab_autoscaler.demand.plan import WakePlanner
+from homelab_autoscaler.demand.usage import Usage
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.keep_off import find_keep_off
+from homelab_autoscaler.slot.power_cut import why_claim_rejected
+from homelab_autoscaler.views.demand import reported_trigger
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Group, Node
+    from homelab_autoscaler.actions.base import Actor
+    from homelab_autoscaler.claim.sources import ClaimSource
+
+
+class Need(NamedTuple):
+    """Something other than a user that needs a machine.
+
+    Attributes:
+        source: The source that claims the machine for it.
+        description: Its name for users, such as "a schedule".
+        pod: `NAMESPACE/NAME` if it is a known pod, otherwise "".
+        is_certain: False if the actor cannot read the pods, so that there may be no such need.
+    """
+
+    source: ClaimSource
+    description: str
+    pod: str = ""
+    is_certain: bool = True
+
+
+def find_need(actor: Actor, slot: Node) -> Need | None:
+    """Return what keeps the machine on after its claim is released, or None if it is powered off."""
+    group, now = find_pool(actor.client, slot), actor.clock.now()
+    schedules, lookup = list_slot_schedules(actor.client, slot), SlotSchedules(ScheduleStateCache())
+    is_withheld = slot.spec.paused or find_keep_off(slot, now) or why_claim_rejected(slot, group)
+    if is_withheld or lookup.find_closed(schedules, now):
+        return None
+    if lookup.is_claim_due(schedules, now):
+        return Need(SCHEDULE, SCHEDULE.description)
+    if group is None or group.spec.wake_on_demand is None:
+        return None
+    claims = actor.client.list(NodeClaim, slot.namespace).items
+    in_target = {claim.slot_name for claim in claims if is_in_target(claim) and claim.spec.request.group == group.name}
+    if not group.uses_cluster_autoscaler and len(in_target - {slot.name}) < group.spec.min_size:
+        return Need(WAKE_ON_DEMAND, f"minSize of pool {group.name}")
+    try:
+        pod = _find_needing_pod(actor, slot, group)
+    except ApiError:  # For example, the actor may not list pods. The claim may still name one.
+        current = (claim for claim in claims if claim.slot_name == slot.name and claim.wants_machine)
+        if not (pod := next(map(stored_needing_pod, current), "")):
+            return Need(WAKE_ON_DEMAND, "a pod", is_certain=False)
+    return Need(WAKE_ON_DEMAND, f"pod {pod}", pod) if pod else None
+
+
+def _find_needing_pod(actor: Actor, slot: Node, group: Group) -> str:
+    """Return `NAMESPACE/NAME` of a pod that cannot leave the machine or waits for its boot, or ""."""
+    view, trigger, now = read_cluster_view(actor.client, slot.namespace), reported_trigger([group]), actor.clock.now()
+    usage = Usage(view, trigger, now)
+    if blocking := usage.find_blocking_pods(slot, usage.pods_to_evict(slot)):
+        return blocking[0].pod.key
+    waiting = WakePlanner(view, trigger, actor.settings, now).plan().waiting
+    return min((pod.key for pod, claim in waiting if claim.slot_name == slot.name), default="")

@@ -1,0 +1,160 @@
+"""`unclaim` leaves a machine on for whatever still needs it, and names that."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.pending_pods import CAPACITY, create_pending_pod
+
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Call, Group, NodeClaim
+from homelab_autoscaler.actions import claims, freezes, needs
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.claim.sources import INIT_REQUESTER
+from homelab_autoscaler.demand.idle import stored_need
+from homelab_autoscaler.runtime import ForbiddenError
+
+pytestmark = pytest.mark.faults
+
+NEEDS = {"pod": "pod lab/backup", "schedule": "a schedule", "minSize": "minSize"}
+
+
+def add_machine(cluster, *, on=False, boot_seconds=3, **pool):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1m"}, **pool)
+    cluster.add_machine(slot={"nodeCapacity": CAPACITY}, boot_seconds=boot_seconds, stop_seconds=1, on=on)
+    cluster.run(2)
+
+
+def add_need(cluster, need):
+    if need == "pod":
+        create_pending_pod(cluster.client, "backup")
+    elif need == "schedule":
+        cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    else:
+        cluster.apply_group(wakeOnDemand={}, minSize=1)
+    cluster.run(20)
+
+
+def assert_undisturbed(cluster, need, commands=("on",)):
+    cluster.run(90)
+    (claim,) = (entry for entry in cluster.claims() if entry.active)
+    assert claim.spec.request.call is (Call.SCHEDULE if need == "schedule" else Call.WAKE_ON_DEMAND)
+    assert (claim.phase, claim.deleting, cluster.commands()) == ("ready", False, list(commands))
+    assert not cluster.node().spec.unschedulable
+    if need == "pod":
+        assert cluster.get(Pod, "backup").status.phase == "Running"
+
+
+@pytest.mark.slow
+def test_backup_survives_claim_and_unclaim_and_the_machine_powers_off_after_it(cluster, cli):
+    add_machine(cluster)
+    add_need(cluster, "pod")
+    cli("claim", "m", "--wait")
+    output = cli("unclaim", "m", "--wait")
+    assert "m stays on for pod lab/backup" in output
+    assert "m is taken over by pod lab/backup" in output
+    assert_undisturbed(cluster, "pod")
+    cluster.client.delete(Pod, "backup", NAMESPACE)
+    cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=180)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("need", NEEDS)
+@pytest.mark.parametrize("held_for", [None, 0, 20], ids="claimed for {}".format)
+@pytest.mark.parametrize("boot_seconds", [3, 60])
+def test_needed_machine_stays_on_however_often_it_is_unclaimed(cluster, cli, need, held_for, boot_seconds):
+    add_machine(cluster, boot_seconds=boot_seconds)
+    add_need(cluster, need)
+    if held_for is not None:
+        cli("claim", "m")
+        if held_for:
+            cluster.run(held_for)
+    for _ in range(2):
+        assert NEEDS[need] in cli("unclaim", "m", "--wait")
+    assert_undisturbed(cluster, need)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("need", NEEDS)
+@pytest.mark.parametrize("claimed", ["before", "during"])
+def test_unclaim_in_a_freeze_leaves_a_needed_machine_on(cluster, cli, need, claimed):
+    add_machine(cluster)
+    add_need(cluster, need)
+    actor = Actor(cluster.client, cluster.clock)
+    if claimed == "before":
+        cli("claim", "m", "--wait")
+    freezes.freeze(actor, cluster.get(Group, "pool"), cluster.clock.now() + timedelta(minutes=1), "")
+    cluster.run(2)
+    cli("claim", "m")
+    cluster.run(5)
+    cli("unclaim", "m")
+    assert_undisturbed(cluster, need)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("is_needed", [False, True])
+@pytest.mark.parametrize("origin", ["user", "adoption", "power button", "power test", "autoscaler"])
+def test_machine_powers_off_at_once_unless_it_is_needed(cluster, cli, origin, is_needed):
+    add_machine(
+        cluster, on=origin == "adoption", adoptRunningMachines=origin == "adoption", manualPowerOn={"keepFor": "2h"}
+    )
+    if origin == "power button":
+        cluster.run(60)
+        cluster.press_power_button()
+    elif origin != "adoption":
+        call = Call.INCREASE_SIZE if origin == "autoscaler" else Call.MANUAL
+        cluster.create_claim(call=call, requested_by=INIT_REQUESTER if origin == "power test" else None)
+    cluster.until("ready", lambda: any(entry.phase == "ready" for entry in cluster.claims()))
+    before = cluster.commands()
+    if is_needed:
+        add_need(cluster, "pod")
+        assert "stays on for pod lab/backup" in cli("unclaim", "m")
+        assert_undisturbed(cluster, "pod", before)
+    else:
+        assert "will be drained and powered off" in cli("unclaim", "m")
+        cluster.until("off", lambda: cluster.commands() == [*before, "off"], within=20)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("need", ["pod", "schedule"])
+@pytest.mark.parametrize("way", ["force", "force afterwards", "kubectl"])
+def test_force_and_deletion_power_off_a_needed_machine(cluster, cli, need, way):
+    add_machine(cluster)
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    add_need(cluster, need)
+    if way == "force afterwards":
+        cli("unclaim", "m")
+    if way == "kubectl":
+        cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+    else:
+        assert "stays on" not in cli("unclaim", "m", "--force")
+    cluster.run(120)
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("need", NEEDS)
+def test_claim_and_unclaim_while_the_operator_is_down_leave_a_needed_machine_on(cluster, cli, need):
+    add_machine(cluster)
+    add_need(cluster, need)
+    cluster.kill_operator()
+    cli("claim", "m")
+    cli("unclaim", "m")
+    cluster.run(10)
+    cluster.start()
+    assert_undisturbed(cluster, need)
+
+
+def test_caller_who_cannot_list_pods_is_not_promised_a_power_off(cluster, monkeypatch):
+    def deny(*_):
+        raise ForbiddenError("denied", status=403)
+
+    add_machine(cluster)
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    add_need(cluster, "pod")
+    monkeypatch.setattr(needs, "read_cluster_view", deny)
+    outcome = claims.release(Actor(cluster.client, cluster.clock), cluster.slot(), manual_only=True)
+    assert "unless a pod needs it" in outcome.summary
+    cluster.until("the new claim names the pod", lambda: any(map(stored_need, cluster.claims())), within=60)
+    outcome = claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
+    assert "stays on for pod lab/backup" in outcome.summary
