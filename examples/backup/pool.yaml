@@ -1,4 +1,5 @@
 # The pool of the backup machine. See docs/use-cases/backup.md.
+# For a backup that runs outside Kubernetes, use: homelab-autoscaler claim NODE -- COMMAND
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Group
 metadata:

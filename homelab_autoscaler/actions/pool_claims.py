@@ -41,13 +41,8 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool)
     """
     slot_claims = list_claims_for_slots(actor.client, slot.namespace, {slot.name})
     current = next((entry for entry in slot_claims if entry.wants_machine), None)
-    if current is not None and _belongs_to_autoscaler(actor, slot, current):
-        # If this claim were replaced, nothing would request the machine for its pods afterwards.
-        warning = (
-            f"Cluster Autoscaler may power {slot.name} off if it is idle. To prevent that, annotate its node with "
-            f"{names.ANNOTATION_SCALE_DOWN_DISABLED}=true."
-        )
-        return Outcome([f"{slot.name} is already requested by {source_of(current).description}"], [warning], current)
+    if current is not None and (shared := leave_to_autoscaler(actor, slot, current)):
+        return shared
     existing = claims.find_manual_claim(actor.client, slot)
     users_claim = existing or find_claim_to_renew(slot, slot_claims)
     own_end = _own_end(users_claim) if users_claim else actor.clock.now()
@@ -67,7 +62,7 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool)
     else:
         outcome = claims.create_claim(actor, slot, expires_at, annotations, force=force)
     if not force:
-        outcome.warn(_window_end_warning(actor, slot, schedules, expires_at))
+        outcome.warn(window_end_warning(actor, slot, schedules, expires_at))
     return outcome
 
 
@@ -101,6 +96,20 @@ def _own_end(manual: NodeClaim) -> datetime | None:
     return read_time(manual.metadata.annotations.get(names.ANNOTATION_POOL_CLAIM)) or manual.spec.expires_at
 
 
+def leave_to_autoscaler(actor: Actor, slot: Node, current: NodeClaim) -> Outcome | None:
+    """Return the outcome for a claim that only Cluster Autoscaler releases, or None for any other claim.
+
+    If such a claim were replaced, nothing would request the machine for its pods afterwards.
+    """
+    if not _belongs_to_autoscaler(actor, slot, current):
+        return None
+    warning = (
+        f"Cluster Autoscaler may power {slot.name} off if it is idle. To prevent that, annotate its node with "
+        f"{names.ANNOTATION_SCALE_DOWN_DISABLED}=true."
+    )
+    return Outcome([f"{slot.name} is already requested by {source_of(current).description}"], [warning], current)
+
+
 def _belongs_to_autoscaler(actor: Actor, slot: Node, current: NodeClaim) -> bool:
     if source_of(current) is ADOPTION:
         group = find_pool(actor.client, slot)
@@ -108,9 +117,8 @@ def _belongs_to_autoscaler(actor: Actor, slot: Node, current: NodeClaim) -> bool
     return source_of(current) is AUTOSCALER
 
 
-def _window_end_warning(
-    actor: Actor, slot: Node, schedules: list[ScheduledMachine], expires_at: datetime | None
-) -> str:
+def window_end_warning(actor: Actor, slot: Node, schedules: list[ScheduledMachine], expires_at: datetime | None) -> str:
+    """Return a warning if a schedule ends the claim before `expires_at`, or ""."""
     lookup = SlotSchedules(ScheduleStateCache())
     change = lookup.next_change_at(schedules, actor.clock.now())
     if change is None or (expires_at and expires_at <= change) or not lookup.find_closed(schedules, change):

@@ -122,7 +122,9 @@ class RootGroup(CommandGroup):
         """Parse the arguments. Like kubectl, accept `help COMMAND`, `-n=NAMESPACE` and `-o=FORMAT`."""
         if args[:1] == ["help"]:
             args = [*args[1:], "--help"]
-        return super().parse_args(ctx, [re.sub(r"^(-[no])=(?=.)", r"\1", argument) for argument in args])
+        end = args.index("--") if "--" in args else len(args)
+        own = [re.sub(r"^(-[no])=(?=.)", r"\1", argument) for argument in args[:end]]
+        return super().parse_args(ctx, [*own, *args[end:]])
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Return the command that the arguments name, or fail with a suggestion."""
@@ -157,7 +159,7 @@ class App(typer.Typer):
 
     def command(self, name: str | None = None, **options: Any) -> Callable[[_Function], _Function]:
         """Return a decorator that registers a function as a command."""
-        return super().command(name, cls=LeafCommand, **options)
+        return super().command(name, **{"cls": LeafCommand, **options})
 
 
 app = App(RootGroup, name="homelab-autoscaler")
@@ -195,10 +197,10 @@ def _root(
     """
 
 
-def single_command_app(function: Callable[..., None]) -> typer.Typer:
+def single_command_app(function: Callable[..., None], cls: type[LeafCommand] = LeafCommand) -> typer.Typer:
     """Return a Typer app that runs `function` as its only command."""
     command_app = App()
-    command_app.command()(function)
+    command_app.command(cls=cls)(function)
     return command_app
 
 

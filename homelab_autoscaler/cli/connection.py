@@ -109,14 +109,15 @@ def check_cluster(config: ClientConfig, namespace: str | None) -> None:
                 ) from error
             except ApiError as error:
                 message = describe_api_error(config, error)
-                if _is_temporary(error):
+                if is_temporary(error):
                     raise ServerUnavailableError(message) from error
                 raise CommandError(message) from error
     finally:
         transport.close()
 
 
-def _is_temporary(error: ApiError) -> bool:
+def is_temporary(error: ApiError) -> bool:
+    """Return whether the same request may succeed later."""
     return isinstance(error, TransportError | TooManyRequestsError) or error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
 
 
@@ -231,7 +232,7 @@ def open_cluster(
             flags=_cluster_flags(kubeconfig, context),
         )
     except ApiError as error:
-        if not _is_temporary(error):
+        if not is_temporary(error):
             _warn_about_upstream_crds(client, namespace)
         raise CommandError(describe_api_error(config, error)) from error
     else:

@@ -15,12 +15,16 @@ class CommandExitCode(IntEnum):
         OK: The command succeeded.
         FAILED: The command could not do or finish what was requested.
         USAGE: A flag, value or configuration is invalid. Retrying does not help.
+        NOT_EXECUTABLE: The command after `--` cannot be started.
+        NOT_FOUND: The command after `--` does not exist.
         INTERRUPTED: The user pressed Ctrl-C (128 + SIGINT, by shell convention).
     """
 
     OK = 0
     FAILED = 1
     USAGE = 2
+    NOT_EXECUTABLE = 126
+    NOT_FOUND = 127
     INTERRUPTED = 130
 
 

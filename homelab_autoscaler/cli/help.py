@@ -99,6 +99,25 @@ class LeafCommand(TyperCommand):
         _write_help(self, ctx, formatter)
 
 
+class WrapperCommand(LeafCommand):
+    """A command that passes the arguments after `--` to its parameter `command`."""
+
+    def collect_usage_pieces(self, ctx: Any) -> list[str]:
+        """Return the words of the usage line after the command's name."""
+        return [*super().collect_usage_pieces(ctx), "[-- COMMAND [ARG]...]"]
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Parse the arguments before `--`."""
+        if "--" not in args:
+            return super().parse_args(ctx, args)
+        end = args.index("--")
+        rest = super().parse_args(ctx, args[:end])
+        ctx.params["command"] = args[end + 1 :]
+        if not (ctx.params["command"] or ctx.resilient_parsing):
+            ctx.fail('give a command after "--"')
+        return rest
+
+
 class CommandGroup(TyperGroup):
     """A command group with kubectl-style help. It accepts the cluster flags before the command's name."""
 

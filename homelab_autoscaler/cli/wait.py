@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeVar
 
 import typer
 
+from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.program import as_invoked
@@ -31,7 +33,7 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound="KubeObject")
 _DEFAULT_TIMEOUT: Final = "15m"
 """Longer than the default boot deadline, so that a failed boot is reported with its reason."""
-_POLL_INTERVAL: Final = 1.0
+POLL_INTERVAL: Final = 1.0
 
 TimeoutOption = Annotated[
     str | None,
@@ -83,6 +85,25 @@ def machine_goal(slot: Node, state: str, is_reached: Callable[[MachineObjects], 
         return f"{summary.status}: {summary.reason}" if summary.status else summary.reason
 
     return Goal(slot, state, progress)
+
+
+def is_ready(cluster: Cluster, awaited: KubeObject, machine: MachineObjects) -> bool:
+    """Return whether the claim's machine can accept pods.
+
+    Raises:
+        CommandError: The claim has ended.
+    """
+    current = next((candidate for candidate in machine.claims if candidate.uid == awaited.uid), None)
+    if current is not None and is_failure(current.phase, current.status.reason):
+        raise CommandError(
+            f"its claim failed ({current.status.reason}): {current.status.message.rstrip('.')}. Run "
+            f"`{cluster.command('explain', machine.slot.name)}` for details."
+        )
+    if current is not None and current.phase is ClaimPhase.FAILED:
+        raise CommandError(f"its claim {describe_state(current.phase, current.status.reason)}")
+    if current is None or not current.wants_machine:
+        raise CommandError(f'its claim "{awaited.name}" was released or has expired')
+    return current.phase is ClaimPhase.READY and machine.slot.status.display_status is DisplayStatus.READY
 
 
 def wait_seconds(timeout: str | None, *, wait: bool) -> float | None:
@@ -146,7 +167,7 @@ def _wait(cluster: Cluster, goals: list[Goal], timeout: float) -> list[str]:
                 pending[index] = progress
         if not pending or elapsed >= timeout:
             break
-        cluster.clock.sleep(_POLL_INTERVAL)
+        cluster.clock.sleep(POLL_INTERVAL)
     return failures + [
         f"timed out after {format_age(timeout)} waiting for {goals[index].target.name} to be {goals[index].state} "
         f"({progress}). The request is still in effect. Run `{cluster.command('status')}` to follow it."

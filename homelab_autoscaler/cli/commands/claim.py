@@ -10,7 +10,6 @@ import typer
 
 from homelab_api.meta import KubeObject, parse_duration
 from homelab_api.v2alpha1 import (
-    ClaimPhase,
     DisplayStatus,
     Group,
     Node,
@@ -22,7 +21,7 @@ from homelab_autoscaler.actions.errors import ClosedWindowError, NotClaimedError
 from homelab_autoscaler.actions.needs import find_need
 from homelab_autoscaler.actions.times import parse_future_time
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, describe_requester, source_of
-from homelab_autoscaler.claim.wording import describe_state, is_failure
+from homelab_autoscaler.cli import child_process, script
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     ContextOption,
@@ -33,11 +32,13 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.help import WrapperCommand
 from homelab_autoscaler.cli.wait import (
     Goal,
     TimeoutOption,
     actor_for,
     apply_to_each,
+    is_ready,
     machine_goal,
     print_outcome,
     wait_seconds,
@@ -80,6 +81,7 @@ def claim(
     ] = False,
     wait: Annotated[bool, typer.Option("--wait", help="Wait until the nodes are ready, and show progress.")] = False,
     timeout: TimeoutOption = None,
+    command: Annotated[list[str] | None, typer.Option(hidden=True)] = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
     namespace: NamespaceOption = None,
@@ -94,6 +96,10 @@ def claim(
     With --pool, your existing claims are extended if necessary, but not shortened. If a machine cannot be claimed, for
     example because it is kept off or reclaimed, the command claims the others and then exits with code 1.
 
+    With -- COMMAND, this waits until the machines are ready, runs COMMAND on your computer, and exits with its code.
+    The claim expires within five minutes after that, unless it was longer. If a machine is kept off or does not become
+    ready, COMMAND is not run and the exit code is 1. If COMMAND is not found, it is 127.
+
     Examples:
         # Power on a machine and wait until it can accept pods
         homelab-autoscaler claim mini-1 --wait
@@ -101,27 +107,36 @@ def claim(
         # Keep two machines on for two hours
         homelab-autoscaler claim mini-1 mini-2 --for 2h
 
+        # Keep a machine on during a backup
+        homelab-autoscaler claim nas -- rsync -a /data/ nas:/backup/
+
         # Power on a whole pool for an upgrade
         homelab-autoscaler claim --pool rack --for 3h --wait
     """
     _check_targets(machines, pool)
-    seconds = wait_seconds(timeout, wait=wait)
+    seconds = wait_seconds(timeout, wait=wait or bool(command))
+    if command:
+        if pool or duration is not None or until is not None:
+            raise UsageError("--pool, --for and --until cannot be used with a command after --")
+        child_process.check_executable(command[0])
     with open_cluster(kubeconfig, context, namespace) as cluster:
         slots = _list_pool(cluster, pool) if pool else [cluster.find(Node, name) for name in machines or ()]
+        if command and seconds:
+            raise typer.Exit(script.run(cluster, slots, command, seconds, force=force))
         expires_at = _parse_expiry(duration, until, cluster.clock.now())
 
         def claim_slot(slot: Node) -> Goal:
             # `--wait` alone waits for an existing claim and keeps its expiry.
             existing = claims.find_manual_claim(cluster.client, slot) if seconds and not expires_at else None
             if existing and source_of(existing) is MANUAL and not (pool or awaits_power_test(existing)):
-                return machine_goal(slot, "ready", partial(_is_ready, cluster, existing))
+                return machine_goal(slot, "ready", partial(is_ready, cluster, existing))
             try:
                 outcome = (pool_claims if pool else claims).claim(actor_for(cluster), slot, expires_at, force=force)
             except ClosedWindowError as error:
                 raise CommandError(f"{error} Use --force to claim it anyway.") from error
             print_outcome(outcome)
             assert outcome.written is not None
-            return machine_goal(slot, "ready", partial(_is_ready, cluster, outcome.written))
+            return machine_goal(slot, "ready", partial(is_ready, cluster, outcome.written))
 
         apply_to_each(cluster, slots, claim_slot, seconds)
 
@@ -144,25 +159,6 @@ def _list_pool(cluster: Cluster, name: str) -> list[Node]:
     return slots
 
 
-def _is_ready(cluster: Cluster, awaited: KubeObject, machine: MachineObjects) -> bool:
-    """Return whether the claim's machine can accept pods.
-
-    Raises:
-        CommandError: The claim has ended.
-    """
-    current = next((candidate for candidate in machine.claims if candidate.uid == awaited.uid), None)
-    if current is not None and is_failure(current.phase, current.status.reason):
-        raise CommandError(
-            f"its claim failed ({current.status.reason}): {current.status.message.rstrip('.')}. Run "
-            f"`{cluster.command('explain', machine.slot.name)}` for details."
-        )
-    if current is not None and current.phase is ClaimPhase.FAILED:
-        raise CommandError(f"its claim {describe_state(current.phase, current.status.reason)}")
-    if current is None or not current.wants_machine:
-        raise CommandError(f'its claim "{awaited.name}" was released or has expired')
-    return current.phase is ClaimPhase.READY and machine.slot.status.display_status is DisplayStatus.READY
-
-
 def _parse_expiry(duration: str | None, until: str | None, now: datetime) -> datetime | None:
     """Return the expiry time set by `--for` or `--until`, or None if neither flag is given.
 
@@ -183,7 +179,7 @@ def _parse_expiry(duration: str | None, until: str | None, now: datetime) -> dat
     return parse_future_time("--for", duration, now, claims.MAX_CLAIM_DURATION)
 
 
-app = single_command_app(claim)
+app = single_command_app(claim, WrapperCommand)
 
 
 def unclaim(

@@ -145,6 +145,18 @@ def test_claim_and_unclaim_while_the_operator_is_down_leave_a_needed_machine_on(
     assert_undisturbed(cluster, need)
 
 
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("need", "boot_seconds"), [("pod", 3), ("pod", 60), ("schedule", 3)])
+def test_restarted_operator_hands_an_unclaimed_machine_over(cluster, cli, need, boot_seconds):
+    add_machine(cluster, boot_seconds=boot_seconds)
+    cli("claim", "m")
+    add_need(cluster, need)
+    cluster.kill_operator()
+    cli("unclaim", "m")
+    cluster.start()
+    assert_undisturbed(cluster, need)
+
+
 def test_caller_who_cannot_list_pods_is_not_promised_a_power_off(cluster, monkeypatch):
     def deny(*_):
         raise ForbiddenError("denied", status=403)
