@@ -20,7 +20,7 @@ from homelab_autoscaler.claim.sources import (
     awaits_power_test,
     source_of,
 )
-from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
+from homelab_autoscaler.claim.transitions import end_reason, is_released_by_user
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.slot.power_test import has_passed_test, is_under_test
 from homelab_autoscaler.slot.standing_request import StandingRequest, find_interrupted_claim
@@ -64,7 +64,7 @@ def _ends_request(claim: NodeClaim) -> bool:
     """Return whether the claim's release also ends a standing request. A keep-off can still be undone."""
     if _starts_request(claim):
         return claim.spec.expires_at is not None or (claim.deleting and end_reason(claim) is not Reason.KEPT_OFF)
-    return is_deleted_by_user(claim)
+    return is_released_by_user(claim)
 
 
 def _has_adoption_ended(snapshot: SlotSnapshot, operator: SourceState) -> bool:

@@ -157,6 +157,14 @@ def test_restarted_operator_hands_an_unclaimed_machine_over(cluster, cli, need, 
     assert_undisturbed(cluster, need)
 
 
+@pytest.mark.exhaustive
+def test_unclaim_of_a_later_claim_ends_the_wait_for_a_power_test(cluster, cli):
+    add_machine(cluster)
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL, requested_by=INIT_REQUESTER)
+    cli("claim", "m", "--wait")
+    assert "m is off" in cli("unclaim", "m", "--wait")
+
+
 def test_caller_who_cannot_list_pods_is_not_promised_a_power_off(cluster, monkeypatch):
     def deny(*_):
         raise ForbiddenError("denied", status=403)
