@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_api.v2alpha1 import Reason
 from homelab_api.v2alpha1.power import delayed_stop_seconds
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
@@ -205,7 +205,10 @@ class Takeover:
 
     @property
     def _is_running(self) -> bool:
-        return self.slot.status.power_state is PowerState.ON
+        power_on = PowerOnRecord.read(self.slot)
+        if power_on is not None and power_on.state is PowerOnState.SHUT_DOWN:
+            return self._record.outlasted  # The machine has ignored the command.
+        return power_on is not None and not power_on.is_off
 
     @property
     def _has_unrecorded_job(self) -> bool:

@@ -100,15 +100,15 @@ class GroupReconciler:
     def _update_status(
         self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim], active_freeze: ActiveFreeze | None
     ) -> None:
-        powered_on = sum(self._counts_as_on(slot) for slot in slots)
+        running = list(filter(self._counts_as_on, slots))
         # The number of machines that are requested to be on.
         target = len({claim.slot_name for claim in claims if is_in_target(claim)})
         status: JsonObject = {
             "slots": len(slots),
-            "on": powered_on,
-            "off": len(slots) - powered_on,
+            "on": len(running),
+            "off": len(slots) - len(running),
             "target": target,
-            "health": _pool_health(slots, claims).value,
+            "health": (_pool_health(running, claims) if slots else GroupHealth.UNKNOWN).value,
         }
         # `managerOutages` lists the periods in which no operator managed the pool.
         if outages := self._deps.slot_status.metering.operator_outages(group):
@@ -280,16 +280,14 @@ def _capacity_conditions(group: Group, slots: Sequence[Node]) -> list[Condition]
     return []
 
 
-def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHealth:
+def _pool_health(running: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHealth:
     """Return the pool's health.
 
-    A failed claim whose machine is not yet confirmed off is a problem, and so is a running machine whose shutdown has
-    failed. With a problem, the pool is degraded if a claim is ready or that machine is running, and otherwise offline.
+    With a failed claim whose machine is not yet confirmed off, the pool is degraded if another claim is ready, and
+    offline if none is. It is also degraded if the shutdown of one of its `running` machines has failed.
     """
-    if not slots:
-        return GroupHealth.UNKNOWN
     if not any(claim.committed and is_failure(claim.phase, claim.status.reason) for claim in claims):
-        return GroupHealth.DEGRADED if any(map(_has_failed_shutdown, slots)) else GroupHealth.HEALTHY
+        return GroupHealth.DEGRADED if any(map(_has_failed_shutdown, running)) else GroupHealth.HEALTHY
     if any(claim.phase is ClaimPhase.READY for claim in claims if claim.wants_machine):
         return GroupHealth.DEGRADED
     return GroupHealth.OFFLINE
@@ -297,8 +295,7 @@ def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHea
 
 def _has_failed_shutdown(slot: Node) -> bool:
     reasons = {entry.reason for entry in SlotCondition.abnormal(slot.status.conditions)}
-    has_failed = not reasons.isdisjoint({events.SHUTDOWN_JOB_FAILED, events.SHUTDOWN_ATTEMPT_LIMIT_REACHED})
-    return has_failed and slot.status.power_state is PowerState.ON
+    return not reasons.isdisjoint({events.SHUTDOWN_JOB_FAILED, events.SHUTDOWN_ATTEMPT_LIMIT_REACHED})
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
