@@ -32,6 +32,8 @@ PACKET_COUNT: Final = 3
 _PACKET_INTERVAL: Final = 1.0
 _REPEAT_SECONDS: Final = 120.0
 """A card ignores packets until the shutdown has ended. After it stops the network, systemd can wait 90 seconds more."""
+_MISSED_PROBES: Final = 2
+"""A machine has gone when it misses this many rounds of probes in a row."""
 _STALE_ARP_SECONDS: Final = 55.0
 """Linux trusts an ARP entry for up to 45 seconds, and needs 8 more to notice that its host has gone. See arp(7)."""
 _PROBED_PORTS: Final = (22, 10250)
@@ -52,6 +54,8 @@ class WakeTarget(WakeOnLan):
 
     last_address: str = ""
     """The IP address that the machine's Node had when it was last ready."""
+    shutting_down: bool = False
+    """Whether the machine may still answer although it is about to power off."""
     list_interfaces: bool = False
     """Whether a probe records the interfaces. This is set only if it runs in the network of a node."""
 
@@ -72,10 +76,12 @@ class WakeOnLanDriver(Driver):
         super().__init__(settings, context)
         self._settings = settings
         self._packet = magic_packet(settings.mac, self._read_password(settings.secure_on_secret_name))
+        self._missed_probes = 0
+        self._has_returned = False
 
     def read(self) -> DeviceState:
-        """Return NOT_REPORTED, because Wake-on-LAN cannot report the power state."""
-        return DeviceState.NOT_REPORTED
+        """Return NOT_REPORTED, unless a machine that was shutting down has gone and returned."""
+        return DeviceState.ON if self._has_returned else DeviceState.NOT_REPORTED
 
     def check(self, state: DeviceState) -> str:
         """Look up the MAC address of the machine's last IP address, if the request has one.
@@ -114,7 +120,7 @@ class WakeOnLanDriver(Driver):
             ) from error
         routes = routes_to(self._settings, interfaces)
         started_at, number = self.context.clock.monotonic(), 0
-        while number < PACKET_COUNT or self._should_repeat(interfaces, started_at):
+        while self._should_send(number, interfaces, started_at):
             is_first = number == 0
             if not is_first:
                 self.context.clock.wait(_PACKET_INTERVAL)  # Raises StoppedError if the Job is asked to terminate.
@@ -128,17 +134,24 @@ class WakeOnLanDriver(Driver):
                 )
             number += 1
 
-    def _should_repeat(self, interfaces: Sequence[NetworkInterface], started_at: float) -> bool:
-        """Return whether time is left, and the last address is in a local IPv4 subnet and does not respond."""
+    def _should_send(self, sent: int, interfaces: Sequence[NetworkInterface], started_at: float) -> bool:
+        """Return whether time is left and the machine may need another packet. Only a local IPv4 address is probed."""
         address, now = self._settings.last_address, self.context.clock.monotonic()
-        if now >= min(started_at + _REPEAT_SECONDS, self.context.deadline - _DEADLINE_MARGIN):
+        is_shutting_down = self._settings.shutting_down
+        if sent < (1 if is_shutting_down else PACKET_COUNT):
+            return True
+        period = 2 * _REPEAT_SECONDS if is_shutting_down else _REPEAT_SECONDS
+        if now >= min(started_at + period, self.context.deadline - _DEADLINE_MARGIN):
             return False
         subnets = (subnet for link in interfaces if link.up for subnet in _addresses_in_subnet(link, address))
         if not any(isinstance(subnet, IPv4Interface) for subnet in subnets):
-            return False
-        if any(answers_tcp(address, port) for port in _PROBED_PORTS):
-            return False
-        return now < started_at + _STALE_ARP_SECONDS or not lookup_mac(address, self.context.clock)
+            return is_shutting_down  # The operator ends the Job when the Node is back.
+        answers = any(answers_tcp(address, port) for port in _PROBED_PORTS)
+        if is_shutting_down:
+            self._has_returned = answers and self._missed_probes >= _MISSED_PROBES
+            self._missed_probes = 0 if answers else self._missed_probes + 1
+            return not self._has_returned
+        return not answers and (now < started_at + _STALE_ARP_SECONDS or not lookup_mac(address, self.context.clock))
 
     def _send(self, route: WakeRoute) -> int | None:
         """Send one packet. Return None on success, or the errno."""

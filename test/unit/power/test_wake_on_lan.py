@@ -116,6 +116,28 @@ def test_packets_are_repeated_until_the_machine_is_on_the_network(
     assert len(received_packets(card)) == last_packet_at + 1
 
 
+@pytest.mark.parametrize(
+    ("address", "silent", "last_packet_at", "has_returned"),
+    [
+        pytest.param("10.0.0.31", range(90, 130), 130, True, id="slow shutdown"),
+        pytest.param("10.0.0.31", range(3), 3, True, id="already asleep"),
+        pytest.param("10.0.0.31", (5, 7, *range(20, 30)), 30, True, id="lost probes"),
+        pytest.param("10.0.0.31", (), 240, False, id="never goes down"),
+        pytest.param("192.0.2.1", range(3), 240, False, id="other network"),
+    ],
+)
+def test_packets_during_a_shutdown_go_on_until_the_machine_has_gone_and_returned(
+    card, monkeypatch, address, silent, last_packet_at, has_returned
+):
+    clock, driver, sent_at = VirtualClock(), "homelab_autoscaler.power.drivers.wake_on_lan", []
+    monkeypatch.setattr(f"{driver}.list_interfaces", lambda: HOST)
+    monkeypatch.setattr(f"{driver}.answers_tcp", lambda *_: clock.now not in silent)
+    monkeypatch.setattr(f"{driver}.WakeOnLanDriver._send", lambda *_: sent_at.append(clock.now))
+    code, _, context = wake(card, clock, timeout=300, lastAddress=address, shuttingDown=True)
+    assert (code, context.reported_state == "on") == (ExitCode.DONE, has_returned)
+    assert sent_at == list(range(last_packet_at + 1))
+
+
 @pytest.mark.parametrize(("end_after", "packets"), [(0.0, 0), (1.0, 1), (2.0, 2)])
 def test_no_packet_is_sent_after_termination_is_requested(card, end_after, packets):
     code, _, context = wake(card, VirtualClock(end_after))
