@@ -41,7 +41,8 @@ CONTROLLER_FLAGS = (
     "--node-monitor-period=1s",
     "--controllers=*,-endpoints-controller,-endpointslice-controller",  # They reject loopback addresses.
 )
-OPERATOR_FLAGS = ("--heartbeat-timeout=10s", "--power-off-wait=10s", "--wake-settle-time=5s", "--flapping-limit=100")
+# --power-off-wait must exceed the shutdown plus the grace period. Otherwise, a machine that is off gets a second Job.
+OPERATOR_FLAGS = ("--heartbeat-timeout=10s", "--power-off-wait=30s", "--wake-settle-time=5s", "--flapping-limit=100")
 TIMEOUT = 60.0
 SLOTS = ResourceInfo(names.GROUP, "v2alpha1", "Node", "nodes")
 
