@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import asynccontextmanager
+from contextlib import AbstractContextManager, asynccontextmanager
 from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
+from unittest import mock
+
+from aiohttp import web
+from observed.cluster import POOL_NAMESPACE, build_slot
 
 from homelab_api import names
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
+from homelab_simulation.demo import pool
 from homelab_simulation.machines.companion import MachineRoom
 from homelab_simulation.machines.spec import Behaviour, MachineSpec, Power
-from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery import objects, resources, taints
 from kube_sandbox.apimachinery.types import ResourceInfo
 from kube_sandbox.client import MERGE_PATCH, HttpClient, ignore_not_found
 from kube_sandbox.clock import SystemSandboxClock
@@ -52,6 +57,7 @@ class State(StrEnum):
 
     OFF = "off"
     DRAINING = "draining"
+    REFUSED = "refused"
     SHUTTING_DOWN = "shutting down"
     OTHER = "in another state"
 
@@ -66,6 +72,17 @@ async def until(reached: Callable[[], object], within: float = TIMEOUT) -> bool:
     return True
 
 
+class _NetworkCard(asyncio.DatagramProtocol):
+    """Powers a machine on for any packet that arrives while it is off."""
+
+    def __init__(self, machine: Machine) -> None:
+        self._machine = machine
+
+    def datagram_received(self, _data: bytes, _address: object) -> None:
+        if not self._machine.is_on:
+            self._machine.command("on", "magic packet")
+
+
 class OllamaCluster:
     """The running example.
 
@@ -73,18 +90,23 @@ class OllamaCluster:
         driver_seconds: The time from Ready until the GPU is advertised, for the following boots.
         gpu_ready_at: The Unix time at which a GPU was last advertised.
         pod_start_seconds: The time from binding until readiness of each pod, by UID.
+        node_ready_at: The Unix time at which a Node last became Ready.
+        untainted_at: The Unix time at which a Node last lost Kubernetes' NoExecute taint. That is `unreachable`, or
+            `not-ready`, which replaces it while the kubelet starts.
     """
 
     def __init__(self, setup: manifests.Setup, api: HttpClient, room: MachineRoom, tasks: asyncio.TaskGroup) -> None:
         self.setup, self.api, self.room = setup, api, room
         self.driver_seconds = DRIVER_SECONDS
-        self.gpu_ready_at = 0.0
+        self.gpu_ready_at = self.node_ready_at = self.untainted_at = 0.0
         self.pod_start_seconds: dict[str, float] = {}
         self._bound_at: dict[str, float] = {}
-        self._pods, self._nodes, self._slots = informers = [
-            Informer(api, SystemSandboxClock(), kind) for kind in (resources.PODS, resources.NODES, SLOTS)
+        self._pods, self._nodes, self._slots, self._jobs = informers = [
+            Informer(api, SystemSandboxClock(), kind)
+            for kind in (resources.PODS, resources.NODES, SLOTS, resources.JOBS)
         ]
         self._pods.on_change(self._time_pod_start)
+        self._nodes.on_change(self._time_taint_removal)
         drivers = (self._run_gpu_driver(room.fleet[name]) for name in manifests.GPU_MACHINES)
         self._tasks = [tasks.create_task(work) for work in (*(informer.run() for informer in informers), *drivers)]
 
@@ -103,6 +125,35 @@ class OllamaCluster:
         patch = {"metadata": {"annotations": {WakeBackoff.annotation: None}}}
         for slot in self._slots.items():
             await self.api.patch(resources.path(SLOTS, objects.namespace(slot), objects.name(slot)), patch, MERGE_PATCH)
+
+    @asynccontextmanager
+    async def without_bmc(self, name: str) -> AsyncIterator[None]:
+        """Boot a machine with Wake-on-LAN, and shut it down with a script that ends long before the machine is off."""
+        machine, path = self.room.fleet[name], resources.path(SLOTS, POOL_NAMESPACE, name)
+        card, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+            lambda: _NetworkCard(machine), local_addr=("127.0.0.1", 0)
+        )
+        wake = {"mac": "52:54:00:12:34:56", "broadcast": "127.0.0.1", "port": card.get_extra_info("sockname")[1]}
+        power = {"redfish": None, "startup": {"wakeOnLan": wake}}
+        spec = {"power": power, "shutdownPodSpec": build_slot(name)["spec"]["shutdownPodSpec"]}
+        await self.api.patch(path, {"spec": spec}, MERGE_PATCH)
+        machine.set_behaviour(replace(BEHAVIOUR, stop_seconds=8))
+        yield
+        card.close()
+        machine.set_behaviour(BEHAVIOUR)
+        spec = {"power": {"startup": None, **pool.power(name, self.room.url)}, "shutdownPodSpec": None}
+        await self.api.patch(path, {"spec": spec}, MERGE_PATCH)
+
+    def refusing_power_off(self, name: str) -> AbstractContextManager[object]:
+        """Let a machine's BMC reject each power-off with a status that proves that it had no effect."""
+        execute = self.room.fleet[name].command
+
+        def refuse(command: str, sender: str) -> object:
+            if command == "off":
+                raise web.HTTPBadRequest
+            return execute(command, sender)
+
+        return mock.patch.object(self.room.fleet[name], "command", refuse)
 
     def ollama_pods(self) -> list[JsonObject]:
         """Return the pods of the Deployment."""
@@ -125,7 +176,20 @@ class OllamaCluster:
             return State.SHUTTING_DOWN
         is_cordoned = objects.spec(self._nodes.get(("", on[0].name)) or {}).get("unschedulable")
         leaving = self._pods.where(lambda pod: objects.is_deleting(pod) and pod["spec"].get("nodeName") == on[0].name)
-        return State.DRAINING if on[0].power is Power.UP and is_cordoned and leaving else State.OTHER
+        if on[0].power is not Power.UP or not is_cordoned:
+            return State.OTHER
+        if self._jobs.where(lambda job: objects.condition_is(job, "Failed")):
+            return State.REFUSED
+        return State.DRAINING if leaving else State.OTHER
+
+    def _time_taint_removal(self, old: JsonObject | None, node: JsonObject | None) -> None:
+        if old is None or node is None:
+            return
+        if objects.condition_is(node, "Ready") and not objects.condition_is(old, "Ready"):
+            self.node_ready_at = time.time()
+        had_taint, has_taint = (any(t["effect"] == "NoExecute" for t in taints.taints_of(n)) for n in (old, node))
+        if had_taint and not has_taint:
+            self.untainted_at = time.time()
 
     def _time_pod_start(self, _old: JsonObject | None, pod: JsonObject | None) -> None:
         if pod is not None and pod["spec"].get("nodeName"):
@@ -172,7 +236,7 @@ async def ollama_cluster(observed: ObservedCluster, setup: manifests.Setup) -> A
     """
     observed.start_component("kube-scheduler")
     observed.start_component("kube-controller-manager", *CONTROLLER_FLAGS)
-    observed.start_manager(*OPERATOR_FLAGS)
+    observed.start_manager(*OPERATOR_FLAGS, "--wake-on-lan")
     room = MachineRoom(_machine(name, setup) for name in manifests.MACHINES)
     async with (
         observed.kubelets(room, timings=KUBELET),
