@@ -19,6 +19,7 @@ from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_o
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.future_times import is_far_ahead
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.pending_shutdown import find_orphaned_shutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -57,6 +58,8 @@ class Stage(Enum):
     """Like `NOT_SENT`, and the drain makes no progress. Only `demand/stuck_drain.py` has the pods to detect this."""
     MAYBE_SENT = auto()
     """A Job is running, or has ended and may have sent its command. See `Takeover.outlasted_at`."""
+    WAKEABLE = auto()
+    """Within `MAYBE_SENT`: the Job has succeeded, and a successor sends magic packets and waits for the next boot."""
 
 
 class Taker(Enum):
@@ -73,12 +76,12 @@ class Taker(Enum):
 NOBODY, USER, ANY_REQUEST, OPERATOR = Taker
 
 # fmt: off
-_COLUMNS: Final =   (Stage.NOT_SENT, Stage.INHIBITED, Stage.STUCK, Stage.MAYBE_SENT)
+_COLUMNS: Final =   (Stage.NOT_SENT, Stage.INHIBITED, Stage.STUCK, Stage.MAYBE_SENT, Stage.WAKEABLE)
 RULES: Final = {
-    Cause.IDLE:     (ANY_REQUEST,    OPERATOR,        OPERATOR,    NOBODY),
-    Cause.ENDED:    (ANY_REQUEST,    ANY_REQUEST,     OPERATOR,    NOBODY),
-    Cause.DELETED:  (USER,           USER,            USER,        NOBODY),
-    Cause.ENFORCED: (NOBODY,         NOBODY,          NOBODY,      NOBODY),
+    Cause.IDLE:     (ANY_REQUEST,    OPERATOR,        OPERATOR,    NOBODY,           ANY_REQUEST),
+    Cause.ENDED:    (ANY_REQUEST,    ANY_REQUEST,     OPERATOR,    NOBODY,           ANY_REQUEST),
+    Cause.DELETED:  (USER,           USER,            USER,        NOBODY,           USER),
+    Cause.ENFORCED: (NOBODY,         NOBODY,          NOBODY,      NOBODY,           NOBODY),
 }
 # fmt: on
 
@@ -141,8 +144,13 @@ class Takeover:
             return source_of(claim).is_background or (is_user and yields_to_users)
         if not (claim and claim.active) and not (self._is_running and self._is_unclaimed_shutdown):
             return False
-        taker = self.taker()
+        taker = self.taker(Stage.WAKEABLE if self.is_wakeable else None)
         return is_user if taker is USER else taker is not NOBODY
+
+    @property
+    def is_wakeable(self) -> bool:
+        """Whether the shutdown is at `Stage.WAKEABLE`."""
+        return self._record.old_boot_may_run and not self._record.in_progress and has_harmless_startup(self.slot)
 
     @property
     def claim_blocking_users(self) -> NodeClaim | None:
@@ -195,7 +203,8 @@ class Takeover:
 
     def _was_used_since(self, at: datetime) -> bool:
         """Return whether the machine was powered on again or became ready after a shutdown Job ended at this time."""
-        for status in (claim.status for claim in self.claims):
+        # Magic packets prove nothing while the old boot may still run.
+        for status in () if self._record.old_boot_may_run else (claim.status for claim in self.claims):
             # Times are whole seconds. A startup in the Job's last second followed it, unless the Job was for its claim.
             is_restart = status.power_requested_at == at and not status.shutdown_attempts
             if is_restart or (status.ready_at or status.power_requested_at or at) > at:

@@ -33,6 +33,7 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -143,6 +144,10 @@ class Candidates:
         """Return why a pending or booting claim is not expected to become ready soon, or None."""
         if source_of(claim).never_powers_on:
             return _unavailable("is waiting to be powered on manually")
+        if (record := ShutdownRecord.read(entry.slot)).is_old_boot(node) and record.ended_at is not None:
+            seconds = self._settings.power_off_wait + self._settings.heartbeat_timeout
+            self.recheck(off_by := record.ended_at + timedelta(seconds=seconds))
+            return _unavailable("has not finished its shutdown") if self._now >= off_by else None
         if node is None or not unusable_reason(node, entry.group.spec.node_readiness_taints, ignore_own_cordon=True):
             return None
         if has_foreign_cordon(node) and observed_power(node) is PowerState.ON:

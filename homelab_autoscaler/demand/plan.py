@@ -213,7 +213,7 @@ class WakePlanner:
         claims = self._view.claims_of(entry.slot)
         wake, is_off = Wake(entry.slot, request.with_handover(entry.slot, claims), pods), entry.shutdown is None
         if entry.shutdown and entry.shutdown.may_boot:
-            is_off = not any(claim.active for claim in claims)
+            is_off = bool(wake.request.handover_from) or not any(claim.active for claim in claims)
             plan.powered_off += [] if is_off else [entry.slot]
         (plan.wakes if is_off else plan.deferred).append(wake)
 

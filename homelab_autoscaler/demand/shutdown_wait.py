@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.availability import ObstacleKind
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
@@ -37,7 +38,7 @@ class ShutdownWait(NamedTuple):
 
     Attributes:
         until: When pods stop waiting for it.
-        may_boot: Whether the power device has confirmed the power-off, although the Node does not show it yet.
+        may_boot: Whether the startup may begin, although the Node does not show the power-off yet.
     """
 
     until: datetime
@@ -63,5 +64,6 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
         return None
     else:
         until = record.ended_at + timedelta(seconds=settings.power_off_wait)
-        wait = ShutdownWait(until, record.is_status_at_power_off(inputs.node))
+        may_boot = record.is_status_at_power_off(inputs.node)
+        wait = ShutdownWait(until, Takeover(slot, inputs.claims).allows() if record.old_boot_may_run else may_boot)
     return wait if wait and now < wait.until else None

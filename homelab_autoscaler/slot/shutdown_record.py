@@ -77,9 +77,11 @@ class ShutdownRecord(RecordWithDefaults):
     volume_wait_started_at: Time | None = None
     """When the wait for volumes to detach began."""
     node_at_power_off: Text = ""
-    """`<node UID>/<time of its Ready condition>/<boot ID>` when the power device last confirmed a power-off."""
+    """`<node UID>/<time of its Ready condition>/<boot ID>` when a shutdown Job ended and a boot could follow."""
     lease_at_power_off: Text = ""
     """The kubelet's last heartbeat at that time."""
+    old_boot_may_run: Flag = False
+    """No device confirmed that power-off, and the machine has not been seen to go since."""
 
     @classmethod
     def if_unreadable(cls) -> Self:
@@ -151,13 +153,21 @@ class ShutdownRecord(RecordWithDefaults):
             inhibited=inhibited,
             last_error=last_error,
             outlasted=self.outlasted and sent_no_command,
-            node_at_power_off="",
+            node_at_power_off=self.node_at_power_off if self.old_boot_may_run else "",
             lease_at_power_off="",
         )
 
     def with_power_off(self, node: CoreNode, lease_renewed_at: str) -> ShutdownRecord:
-        """Store what the kubelet had last reported when the power device confirmed the power-off."""
-        return replace(self, node_at_power_off=_status_id(node), lease_at_power_off=lease_renewed_at)
+        """Store what the kubelet had last reported. `lease_renewed_at` is "" if no device confirmed the power-off."""
+        record = replace(self, node_at_power_off=_status_id(node), lease_at_power_off=lease_renewed_at)
+        return replace(record, old_boot_may_run=not lease_renewed_at)
+
+    def is_old_boot(self, node: CoreNode | None) -> bool:
+        """Return whether the Node's status, even if it is new, comes from a system that is about to power off."""
+        if not self.old_boot_may_run or node is None or node.status_unknown:
+            return False
+        # Compare the UID and the boot ID, but not the time between them.
+        return self.node_at_power_off.split("/", 2)[::2] == _status_id(node).split("/", 2)[::2]
 
     def is_status_at_power_off(self, node: CoreNode | None) -> bool:
         """Return whether the Node still has the status that `with_power_off` stored."""

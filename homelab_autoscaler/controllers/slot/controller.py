@@ -116,6 +116,7 @@ STAGES: Final = (
             delete_tampered_jobs,  # Before `resume_suspended_jobs`, which would resume such a Job.
             power_on.record_power_on,  # Reads the startup Job's pod, which the next step may delete.
             operations.watch_unsuspended_job,
+            power_on.record_end_of_old_boot,
             cleanup.record_shared_devices,
             maintenance.update_record,
             maintenance.set_expiry,

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import ObjectMeta, format_time
 from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
@@ -31,9 +32,11 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_sta
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.runtime import AlreadyExistsError
+from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.runtime import AlreadyExistsError, get_or_none
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -115,6 +118,41 @@ def _has_resumed(heartbeats: HeartbeatTracker, snapshot: SlotSnapshot, record: P
         return heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
     renewed_at = heartbeats.last_renewal(snapshot.node_name)
     return renewed_at is not None and renewed_at.isoformat() != record.node_lease_renewed_at
+
+
+def record_end_of_old_boot(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Store that an unconfirmed power-off can no longer take effect. The evidence for that does not last."""
+    record = snapshot.shutdown_record
+    if not record.old_boot_may_run:
+        return CONTINUE
+    if not _is_old_boot_over(deps, replace(snapshot, node=deps.cached.nodes.get(snapshot.node_name))):
+        return StepResult(snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds))
+    # A cached Node may be older than the record.
+    node = get_or_none(deps.client, CoreNode, snapshot.node_name, namespace=None)
+    if not _is_old_boot_over(deps, replace(snapshot, node=node)):
+        return StepResult(deps.after_requeue_delay(snapshot.now))
+    changes = ShutdownRecord.changes(snapshot.slot, replace(record, old_boot_may_run=False))
+    was_patched = patch_slot_records(deps.client, deps.recorder, snapshot.slot, changes)
+    return stop_and_requeue(deps, snapshot) if was_patched else CONTINUE
+
+
+def _is_old_boot_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine has gone since its shutdown Job, or has ignored that Job."""
+    record, power, takeover = snapshot.shutdown_record, snapshot.slot.spec.power, snapshot.takeover
+    if not record.is_old_boot(snapshot.node) or takeover.maybe_sent_at is None:
+        return True
+    outlasted_at = takeover.outlasted_at(snapshot.node, snapshot.now, deps.settings)
+    if outlasted_at is not None and snapshot.now >= outlasted_at:
+        return True
+    claim = snapshot.owning_claim
+    if power is None or power.sleep is None or claim is None or not claim.is_starting_up:
+        return False
+    # A suspend keeps the boot ID, and a short one does not change the Node at all.
+    results = (
+        deps.pods.driver_exit(job) for job in snapshot.jobs if job.succeeded and job.name == claim.status.job_name
+    )
+    has_returned = any(result and result.reported_power is PowerAction.ON for result in results)
+    return has_returned or deps.heartbeats.renewed_after_pause(snapshot.node_name, ready_since=None)
 
 
 def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

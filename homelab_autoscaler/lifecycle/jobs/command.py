@@ -40,6 +40,7 @@ from homelab_autoscaler.power.request import (
     PowerRequest,
 )
 from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
@@ -105,6 +106,8 @@ def build_power_command(slot: Node, action: PowerAction, image: str, *, keep_rel
         resources=_DRIVER_RESOURCES,
     )
     steps = [_with_last_address(step, slot) for step in driver_steps(spec.power, action)]
+    if action is PowerAction.ON and uses_wake_on_lan(slot) and ShutdownRecord.read(slot).old_boot_may_run:
+        steps = [replace(step, settings={**step.settings, SHUTTING_DOWN: True}) for step in steps]
     request = _power_request(slot, action, steps, timeout)
     if action is PowerAction.ON:
         ports = tuple(port for step in driver_steps(spec.power, PowerAction.OFF) if (port := step.machine_port))
@@ -267,6 +270,8 @@ def _env_from_annotation(variable: str, annotation: str) -> JsonObject:
 
 WAKE_ON_LAN: Final = "wakeOnLan"
 """The name of the Wake-on-LAN driver's field in the slot spec."""
+SHUTTING_DOWN: Final = "shuttingDown"
+"""The setting that makes that driver send packets until the machine has gone and returned."""
 INDEX_LAN: Final = "lan"
 """Index of Kubernetes Nodes by the LAN that their Wake-on-LAN packets reach."""
 _DEFAULT_LAN: Final = "true"

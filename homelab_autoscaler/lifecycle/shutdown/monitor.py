@@ -16,6 +16,7 @@ from homelab_api.driver_catalog import reports_state
 from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
@@ -145,8 +146,8 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
             inhibited=end.inhibited,
             last_error=end.last_error,
         )
-        if renewed_at and (node := _node_of_ended_boot(ctx)):
-            ended_record = ended_record.with_power_off(node, renewed_at)
+        if end.event is EndEvent.JOB_COMPLETED:
+            ended_record = _with_ended_boot(ctx, ended_record, renewed_at)
         annotations |= ended_record.to_annotation()
     if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
         annotations |= pending_shutdown.completed_annotation(slot, ended_at)
@@ -165,17 +166,24 @@ def _renewal_at_confirmed_power_off(ctx: TransitionContext, job: Job) -> str:
     return renewed_at.isoformat() if renewed_at else ""
 
 
-def _node_of_ended_boot(ctx: TransitionContext) -> CoreNode | None:
-    """Read the Node. Return it if a device has seen the power-off, and the Node shows neither that nor a new boot."""
+def _with_ended_boot(ctx: TransitionContext, record: ShutdownRecord, renewed_at: str) -> ShutdownRecord:
+    """Add the Node's status if a startup may follow at once, and the Node shows neither the power-off nor a boot."""
     snapshot, power = ctx.snapshot, ctx.slot.spec.power
     steps = [(name, spec) for path, name, spec in (power.drivers() if power else ()) if ".startup." not in path]
     # SSH and Talos only see that the machine no longer responds. It may still be shutting down and miss a power-on.
-    if not steps or not reports_state(*steps[-1]) or snapshot.power_on_record is None:
-        return None
+    is_confirmed = renewed_at and steps and reports_state(*steps[-1])
+    # Only Wake-on-LAN repeats its command until such a machine is off.
+    outlasts_shutdown = uses_wake_on_lan(ctx.slot) and ctx.slot.spec.startup_timeout > snapshot.power_off_wait
+    if not (is_confirmed or outlasts_shutdown) or snapshot.power_on_record is None:
+        return record
     node = get_or_none(ctx.deps.client, CoreNode, snapshot.node_name, namespace=None)
-    if node is None or node.status_unknown:
-        return None
-    return None if power_on.has_come_on(replace(snapshot, node=node), snapshot.power_on_record) else node
+    if (
+        node is None
+        or node.status_unknown
+        or power_on.has_come_on(replace(snapshot, node=node), snapshot.power_on_record)
+    ):
+        return record
+    return record.with_power_off(node, renewed_at if is_confirmed else "")
 
 
 def report_failure(ctx: TransitionContext) -> None:

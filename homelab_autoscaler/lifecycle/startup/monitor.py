@@ -20,7 +20,8 @@ from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start
+from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
+from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.lock import LockKind
@@ -158,7 +159,7 @@ def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeC
     already_reported = claim.condition(ClaimCondition.JOB_LOST) is not None
     job_ttl = timedelta(seconds=snapshot.slot.spec.startup_job_ttl)
     is_past_ttl = requested_at is not None and snapshot.now >= requested_at + job_ttl
-    if already_reported or is_past_ttl:
+    if already_reported or is_past_ttl or _needs_no_more_packets(snapshot):
         return claim
     job = get_or_none(deps.client, Job, name, snapshot.slot.namespace)
     if job is not None and job_slot_name(job) == snapshot.slot.name:
@@ -190,6 +191,10 @@ def _wait_for_job(
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     if job.status.active:
         deps.denials.record_pod_created(DenialKey(*snapshot.key))
+    awaits_return = f'"{SHUTTING_DOWN}"' in template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")
+    if awaits_return and _needs_no_more_packets(snapshot):
+        deps.jobs.delete(job)  # Behind a router or firewall, the sender cannot see that the machine has returned.
+        return deps.after_requeue_delay(snapshot.now)
     denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
     if denial_message:
         return _roll_back_denied_pod(deps, snapshot, claim, job, denial_message)
@@ -208,6 +213,10 @@ def _wait_for_job(
         timed_out = failure_target.reason == "DeadlineExceeded"
         return _end_job(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
     return _enforce_job_timeout(deps, snapshot, claim, job)
+
+
+def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:
+    return uses_wake_on_lan(snapshot.slot) and snapshot.node is not None and not snapshot.gate_blocker(snapshot.node)
 
 
 def _enforce_job_timeout(

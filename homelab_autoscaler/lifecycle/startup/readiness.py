@@ -103,7 +103,11 @@ def check(
     start = _exclude_pauses(snapshot, start)
     node = snapshot.node
     extra_seconds = deps.settings.extra_provision_time(group.spec.max_node_provision_time)
-    if node is None or _is_from_before_power_request(snapshot, node, claim):
+    if (
+        node is None
+        or snapshot.shutdown_record.is_old_boot(node)
+        or _is_from_before_power_request(snapshot, node, claim)
+    ):
         return _wait_for_registration(deps, snapshot, claim, start, extra_seconds)
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
@@ -223,7 +227,8 @@ def _wait_for_registration(
     The timeout counts from the power request and includes the whole Job timeout, even if the Job ended early. A
     script that only sends a packet then gives the machine as much time as one that waits for the boot.
     """
-    if start.power_requested_at is None:  # Only the claim's deadline ends this wait.
+    if start.power_requested_at is None or snapshot.shutdown_record.is_old_boot(snapshot.node):
+        # Only the claim's deadline ends this wait. A timeout would uncordon a machine that may yet power off.
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     timeout = _registration_timeout(deps.settings, snapshot, extra_seconds)
     deadline = start.power_requested_at + timeout
@@ -258,11 +263,11 @@ def _open_gate(
     if (
         foreign_namespace(node, snapshot.slot)
         or deps.snapshots.identity_checker.check(snapshot.slot, node).wrong_machine_message
+        or snapshot.gate_blocker(node)
     ):
         return retry_at, ""
-    is_usable = snapshot.gate_blocker(node) is None
-    if not is_usable or not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):
-        return retry_at, ""
+    if not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):
+        return deps.after_requeue_delay(snapshot.now), ""  # Leases are not watched.
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
     node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
     patch = ready_patch(
@@ -286,7 +291,7 @@ def _is_ready_condition_current(
 ) -> bool:
     """Return whether Ready=True is current, and not left over from before a power-off or suspend.
 
-    A status from before a confirmed power-off counts only if the Lease is renewed between two reads, as after a resume.
+    A status from before a power-off counts only if the Lease is renewed between two reads, as after a resume.
     Apart from that, a startup Job starts only while the Node is not Ready, so after such a Job the condition is
     current. An adopted machine was never shut down by the operator. Any other machine that was already on must renew
     its Lease between two reads, or stay Ready for longer than a dead Node would.

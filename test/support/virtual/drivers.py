@@ -1,8 +1,8 @@
 """Runs the real power drivers against the simulated BMC on virtual time.
 
 Drivers use blocking calls, but virtual time advances on an event loop. Each driver therefore gets a thread that runs
-only while the loop waits for its next call: a sleep, an HTTP request or its exit. This keeps runs deterministic and
-lets a test kill the container at any call.
+only while the loop waits for its next call: a sleep, a request, a function or its exit. This keeps runs deterministic
+and lets a test kill the container at any call.
 """
 
 from __future__ import annotations
@@ -156,6 +156,8 @@ class DriverRun:
                 call_count += 1
                 if operation == "wait":
                     result = await self._sleep(argument)
+                elif operation == "call":
+                    result = argument()
                 else:
                     result = await self._request(*argument)
                 self._bridge.results.put(result)

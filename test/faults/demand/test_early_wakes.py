@@ -1,0 +1,214 @@
+"""A machine is woken although it may still run: during its shutdown, or after a user has shut it down."""
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
+
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Reason
+from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.power.result import PowerResult
+
+SSH = {"ssh": {"host": "m", "secretName": "ssh", "hostKey": f"ssh-ed25519 {'A' * 68}"}}
+ONE_POWER_CYCLE = ["on", "off", "on"]
+exhaustive = pytest.mark.exhaustive
+
+
+@pytest.fixture
+def card(cluster):
+    with network_card(cluster, "m") as connected:
+        cluster.restart()
+        yield connected
+
+
+def scheduled_on(cluster):
+    return cluster.get(Pod, "p").spec.node_name
+
+
+def make_idle(cluster, slot, *, idle_timeout="30m", node_objects="Delete", **behaviour):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": idle_timeout}, nodeObjects=node_objects)
+    cluster.add_machine(slot={"nodeCapacity": CAPACITY} | slot, **{"boot_seconds": 8, **behaviour})
+    create_pending_pod(cluster.client, "first")
+    cluster.until("running", lambda: cluster.get(Pod, "first").status.phase == "Running", step=5)
+    cluster.client.delete(Pod, "first", NAMESPACE, grace_period=0)
+    cluster.run(3)
+
+
+def begin_shutdown(cluster, *, sleep=None, ssh=False, stop_seconds=90, idle_timeout="30s", **options):
+    """Return when the shutdown Job has succeeded. The kubelet keeps running for `stop_seconds`."""
+    slot = wake_on_lan_slot_spec(sleep=sleep)
+    if ssh:
+        slot = wake_on_lan_slot_spec(sleep=sleep, shutdown=SSH) | {"shutdownPodSpec": None}
+        cluster.set_power_script("off", "m", result=PowerResult(power_state="off"))
+    options |= {"suspends": bool(sleep), "restarts_kubelet": sleep == "restart", "stop_seconds": stop_seconds}
+    make_idle(cluster, slot, idle_timeout=idle_timeout, **options)
+    cluster.until("the Job", lambda: any("shutdown" in job.name and job.succeeded for job in cluster.jobs()))
+
+
+def assert_cordoned_until(cluster, is_over, within):
+    def check():
+        if is_over():
+            return True
+        assert cluster.node().spec.unschedulable, cluster.describe()
+        assert not any(claim.wants_machine and claim.phase == "ready" for claim in cluster.claims())
+        return False
+
+    cluster.until("the end of the wait", check, within=within)
+
+
+def has_returned(cluster):
+    return cluster.commands() == ONE_POWER_CYCLE and cluster.power() == "up"
+
+
+def assert_pod_runs_after_the_next_boot(cluster, within=15):
+    assert_cordoned_until(cluster, lambda: cluster.power() in {"off", "booting"}, within=95)
+    assert_cordoned_until(cluster, lambda: cluster.commands() == ONE_POWER_CYCLE, within=2)
+    assert_cordoned_until(cluster, lambda: has_returned(cluster), within=80)
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=within)
+    cluster.run(5)
+    assert (cluster.commands(), [job.name for job in cluster.jobs() if not job.finished]) == (ONE_POWER_CYCLE, [])
+    assert not {"JobDeleted", "NoMachineToWake"} & set(cluster.reasons())
+
+
+@pytest.mark.parametrize("crashes", [False, pytest.param(True, marks=exhaustive)])
+@pytest.mark.parametrize(
+    "options",
+    [
+        pytest.param({"ssh": True}, marks=pytest.mark.slow),
+        *(
+            pytest.param(options, marks=exhaustive)
+            for options in (
+                {"node_objects": "Keep", "clock_skew": 600},
+                {"announce_shutdown": True, "firmware_delay": 5},
+                {"boot_seconds": 70},
+                {"stop_seconds": 1},
+                {"sleep": "keepNode", "ssh": True},
+                {"sleep": "keepNode", "stop_seconds": 0, "boot_seconds": 3},
+                {"sleep": "keepNode", "boot_seconds": 70},
+                {"sleep": "restart"},
+            )
+        ),
+    ],
+    ids=str,
+)
+def test_packets_start_after_the_job_and_the_pod_runs_only_after_the_machine_has_returned(
+    cluster, card, options, crashes
+):
+    begin_shutdown(cluster, **options)
+    card.packets.clear()
+    create_pending_pod(cluster.client, "p")
+    cluster.until("a packet", lambda: card.packets, within=3)
+    if crashes:
+        cluster.restart()
+    assert_pod_runs_after_the_next_boot(cluster)
+
+
+@exhaustive
+@pytest.mark.parametrize("sleep", [None, "keepNode"])
+def test_machine_goes_and_returns_while_the_operator_is_down(cluster, card, sleep):
+    begin_shutdown(cluster, sleep=sleep)
+    create_pending_pod(cluster.client, "p")
+    cluster.run(10)
+    cluster.kill_operator()
+    cluster.run(120)
+    assert card.packets[-1] < cluster.seconds - 20
+    cluster.start()
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=15)
+    assert has_returned(cluster)
+
+
+@exhaustive
+@pytest.mark.parametrize("sleep", [None, "keepNode", "restart"])
+def test_operator_stops_a_sender_that_cannot_see_the_machine(cluster, card, sleep):
+    card.drops_probes = True
+    begin_shutdown(cluster, sleep=sleep, boot_seconds=20)
+    create_pending_pod(cluster.client, "p")
+    assert_pod_runs_after_the_next_boot(cluster, within=25)
+    assert card.packets[-1] < cluster.seconds - 3
+
+
+@exhaustive
+@pytest.mark.usefixtures("card")
+@pytest.mark.parametrize("sleep", [None, "keepNode"])
+def test_node_that_becomes_ready_again_during_its_shutdown_gets_no_pod(cluster, sleep):
+    begin_shutdown(cluster, sleep=sleep)
+    create_pending_pod(cluster.client, "p")
+    for ready in (False, True):
+        cluster.simulated_machine("m").kubelet.agent.set_ready(ready=ready)
+        cluster.run(15)
+    assert_pod_runs_after_the_next_boot(cluster)
+
+
+@exhaustive
+def test_network_outage_during_a_power_off_does_not_count_as_a_boot(cluster, card):
+    begin_shutdown(cluster)
+    create_pending_pod(cluster.client, "p")
+    for is_disconnected in (True, False):
+        card.drops_probes = is_disconnected
+        cluster.set_behaviour("m", kubelet_hung=is_disconnected)
+        cluster.run(20)
+    assert_cordoned_until(cluster, lambda: cluster.power() == "off", within=60)
+
+
+@exhaustive
+@pytest.mark.parametrize("sleep", [None, "keepNode"])
+def test_machine_that_never_goes_down_gets_the_pod_after_ten_minutes(cluster, card, sleep):
+    begin_shutdown(cluster, sleep=sleep, power_off="lie")
+    ended_at = cluster.seconds
+    create_pending_pod(cluster.client, "p")
+    assert_cordoned_until(cluster, lambda: cluster.seconds >= ended_at + 597, within=600)
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=30)
+    assert (cluster.commands(), card.packets[-1] < ended_at + 300) == (["on", "off"], True)
+
+
+@exhaustive
+@pytest.mark.usefixtures("card")
+def test_machine_that_hangs_in_its_shutdown_stays_cordoned_and_another_is_woken(cluster):
+    begin_shutdown(cluster, announce_shutdown=True, stop_seconds=3600)
+    cluster.add_machine("other", slot={"nodeCapacity": CAPACITY}, boot_seconds=8)
+    create_pending_pod(cluster.client, "p")
+    assert cluster.until("the other boot", lambda: cluster.commands("other"), within=165, step=5) > 150
+    cluster.until("the next shutdown", lambda: cluster.commands().count("off") == 2, within=700, step=10)
+    cordons = [
+        write.change.stored.load()["spec"].get("unschedulable")
+        for write in cluster.writes()
+        if (write.resource, write.key.name) == ("nodes", "node-m")
+    ]
+    assert all(cordons[cordons.index(True) :])
+
+
+@exhaustive
+def test_users_claim_starts_the_packets_too(cluster, card):
+    begin_shutdown(cluster)
+    card.packets.clear()
+    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    cluster.until("a packet", lambda: card.packets, within=3)
+    create_pending_pod(cluster.client, "p")
+    assert_pod_runs_after_the_next_boot(cluster)
+
+
+@exhaustive
+def test_pod_waits_until_the_machine_of_a_deleted_claim_is_off(cluster, card):
+    make_idle(cluster, wake_on_lan_slot_spec(), stop_seconds=20)
+    cluster.delete_claim(cluster.claims()[0], Reason.DELETED_BY_HAND)
+    cluster.run(3)
+    card.packets.clear()
+    create_pending_pod(cluster.client, "p")
+    assert_cordoned_until(cluster, lambda: cluster.power() == "off", within=30)
+    assert not card.packets
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=80, step=5)
+
+
+@exhaustive
+def test_packets_stop_and_the_machine_stays_off_if_the_new_claim_is_deleted(cluster, card):
+    begin_shutdown(cluster)
+    create_pending_pod(cluster.client, "p")
+    cluster.run(10)
+    cluster.client.delete(Pod, "p", NAMESPACE, grace_period=0)
+    cluster.delete_claim(next(claim for claim in cluster.claims() if claim.wants_machine), Reason.DELETED_BY_HAND)
+    deleted_at = cluster.seconds
+    assert_cordoned_until(cluster, lambda: cluster.power() == "off", within=90)
+    cluster.until("no claim", lambda: not cluster.claims(), within=300, step=10)
+    assert (cluster.power(), card.packets[-1] <= deleted_at + 1) == ("off", True)
