@@ -13,9 +13,10 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Reason
+from homelab_api.v2alpha1 import ClaimCondition, Reason
 from homelab_api.v2alpha1.power import delayed_stop_seconds
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
+from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.future_times import is_far_ahead
@@ -141,11 +142,20 @@ class Takeover:
         claim, is_user = self.claim, source is MANUAL
         if claim is not None and claim.wants_machine:
             yields_to_users = source_of(claim).yields_to_users or awaits_power_test(claim)
-            return source_of(claim).is_background or (is_user and yields_to_users)
+            return source_of(claim).is_background or self.is_down or (is_user and yields_to_users)
         if not (claim and claim.active) and not (self._is_running and self._is_unclaimed_shutdown):
             return False
         taker = self.taker(Stage.WAKEABLE if self.is_wakeable else None)
         return is_user if taker is USER else taker is not NOBODY
+
+    @property
+    def is_down(self) -> bool:
+        """Whether a machine with an idle timeout has lost its heartbeat, and a successor's startup can do no harm."""
+        claim = self.claim
+        if claim is None or not claim.wants_machine or not source_of(claim).released_when_idle:
+            return False
+        is_lost = is_condition_true(claim, ClaimCondition.MACHINE_OBSERVED_OFF)
+        return is_lost and claim.condition(ClaimCondition.IDLE) is not None and has_harmless_startup(self.slot)
 
     @property
     def is_wakeable(self) -> bool:

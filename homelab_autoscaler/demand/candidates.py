@@ -22,21 +22,25 @@ from homelab_autoscaler.claim.availability import (
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.ranking import slot_rank
 from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.demand.cluster import key_of
+from homelab_autoscaler.demand.idle_claims import is_down_while_idle
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
+from homelab_autoscaler.demand.usage import is_workload
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Iterator
     from datetime import datetime
 
     from homelab_api.core import CoreNode
@@ -44,6 +48,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.claim.availability import AvailabilityInput
     from homelab_autoscaler.claim.ranking import SlotRank
     from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.settings import Settings
 
 _ALREADY_ON: Final = Rejection(
@@ -68,6 +73,7 @@ class Candidate:
     """A slot and its state. `claim` requests its machine, and `obstacle` is why it cannot be claimed.
 
     `shutdown` is the shutdown that has to end first. The machine is ranked as if it were off already.
+    `is_down` means that the machine has to be woken although it has a claim.
     """
 
     slot: Node
@@ -76,6 +82,7 @@ class Candidate:
     obstacle: Rejection | None
     rank: SlotRank
     shutdown: ShutdownWait | None
+    is_down: bool
 
 
 class Candidates:
@@ -97,7 +104,9 @@ class Candidates:
             inputs = self._view.availability(slot)
             assert inputs.group is not None  # The slot was found through its Group.
             is_running = is_ready_for_handover(inputs) or self._is_returned(inputs)
-            ignored = IGNORED_IN_HANDOVER if is_running else frozenset()
+            is_empty = all(pod.state.phase == "Pending" for pod in self.workloads_on(slot))
+            is_down = is_down_while_idle(Takeover(slot, inputs.claims), inputs.group, inputs.node, is_empty=is_empty)
+            ignored = IGNORED_IN_HANDOVER if is_running or is_down else frozenset()
             rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
             if shutdown := self._find_shutdown(inputs, ignored):
                 is_running, ignored = False, ENDED_BY_SHUTDOWN
@@ -112,8 +121,14 @@ class Candidates:
                 obstacle=obstacle,
                 rank=rank,
                 shutdown=shutdown,
+                is_down=is_down,
             )
         return self._candidates[key_of(slot)]
+
+    def workloads_on(self, slot: Node) -> Iterator[PodSummary]:
+        """Yield the pods that run or are about to run on the machine, except those that its pool ignores."""
+        pods, group = filter(is_workload, self._view.pods_on(slot.spec.kubernetes_node_name)), self._view.group_of(slot)
+        return (pod for pod in pods if not (pod.ended or pod.deleting or is_ignored(pod, group)))
 
     def preference(self, entry: Candidate) -> tuple[bool, bool, SlotRank]:
         """Return the sort key that decides between equally good machines.
@@ -135,7 +150,7 @@ class Candidates:
         if claim.phase is not ClaimPhase.READY:
             return self._why_not_ready_soon(entry, claim, node)
         if observed_power(node) is not PowerState.ON:
-            return _unavailable("is not responding")
+            return entry.obstacle if entry.is_down else _unavailable("is not responding")
         until = settled_at(self._view, claim, self._settings, self._now)
         self.recheck(until)
         return None if until is not None and self._now < until else _ALREADY_ON

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, PowerState
 from homelab_api.v2alpha1.demand import WakeOnDemand
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 
 if TYPE_CHECKING:
     from datetime import datetime, timedelta
 
+    from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Group, NodeClaim
+    from homelab_autoscaler.claim.takeover import Takeover
 
 NOT_NEEDED: Final = "NotNeeded"
 
@@ -37,6 +40,20 @@ def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
     if stored is None or stored.reason != NOT_NEEDED or stored.last_transition_time is None:
         return None
     return stored.last_transition_time + idle_timeout(group)
+
+
+def is_down_while_idle(
+    takeover: Takeover, group: Group | None, node: CoreNode | None, *, is_empty: bool = False
+) -> bool:
+    """Return whether a request should wake a machine that still has its claim, as after a user's own shutdown.
+
+    The machine may only be disconnected, and a failed wake ends in a shutdown. So its idle timeout must be running, or
+    no pod may have started on it (`is_empty`). A foreign cordon suggests that the machine is down for repairs.
+    """
+    if takeover.claim is None or not takeover.is_down or observed_power(node) is PowerState.ON:
+        return False
+    is_idle = is_empty or release_due_at(takeover.claim, group) is not None
+    return is_idle and not (node and has_foreign_cordon(node))
 
 
 def idle_timeout(group: Group) -> timedelta:

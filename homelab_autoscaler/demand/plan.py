@@ -15,6 +15,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, OnDrainTimeout, PowerState, Reason, WakeFor
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target
+from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.demand.backoff import (
     backoff_rejection,
     current_record,
@@ -24,6 +25,7 @@ from homelab_autoscaler.demand.backoff import (
 from homelab_autoscaler.demand.candidates import Candidate, Candidates
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
+from homelab_autoscaler.demand.idle_claims import release_due_at
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
@@ -38,7 +40,7 @@ from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from datetime import datetime
 
     from homelab_api.v2alpha1 import NodeClaim
@@ -169,7 +171,7 @@ class WakePlanner:
     def plan(self) -> WakePlan:
         """Return what to do for all pending pods and all pools."""
         plan, choice = WakePlan(blockers=self._choice.blockers), self._choice
-        for name, pods in choice.wake.items():
+        for name, pods in (*choice.wake.items(), *self._pods_of_down_machines()):
             entry = self._candidates.of(self._slots_by_name[name])
             request = ClaimRequest(
                 WAKE_ON_DEMAND,
@@ -209,6 +211,19 @@ class WakePlanner:
             return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
         return PodVerdict(f"no machine can take it: {choice.unplaced.get(pod.key, '')}", None, machines)
 
+    def _pods_of_down_machines(self) -> Iterator[tuple[str, list[PodSummary]]]:
+        """Yield each machine that has to be woken although it has a claim, with the pods that wait for it."""
+        for name, slot in self._slots_by_name.items():
+            if not Takeover(slot, self._view.claims_of(slot)).is_down:
+                continue
+            entry, placed = self._candidates.of(slot), self._choice.placed
+            pods = [e.pod for e in self._pending if placed.get(e.pod.key) == name and self._is_in_scope(e.pod)]
+            # The scheduler keeps using a Node until its heartbeat expires.
+            if entry.claim and release_due_at(entry.claim, entry.group) is None:
+                pods += self._candidates.workloads_on(slot)
+            if pods and entry.is_down and not entry.obstacle:
+                yield name, pods
+
     def _add_wake(self, plan: WakePlan, entry: Candidate, request: ClaimRequest, pods: Sequence[PodSummary]) -> None:
         claims = self._view.claims_of(entry.slot)
         wake, is_off = Wake(entry.slot, request.with_handover(entry.slot, claims), pods), entry.shutdown is None
@@ -221,7 +236,8 @@ class WakePlanner:
         """Add claims up to the pool's `minSize`, or cancel the claims above it that no pod needs."""
         slots, planned = self._view.slots_of(group), {key_of(wake.slot) for wake in plan.wakes}
         minimum = 0 if group.uses_cluster_autoscaler else group.spec.min_size
-        surplus = self._size(group) + sum(key_of(slot) in planned for slot in slots) - minimum
+        added = sum(key_of(slot) in planned and not self._candidates.of(slot).is_down for slot in slots)
+        surplus = self._size(group) + added - minimum
         if surplus < 0:
             others = (self._candidates.of(slot) for slot in slots if key_of(slot) not in planned)
             free = [e for e in others if not (e.obstacle or e.shutdown) and not (e.claim and is_in_target(e.claim))]

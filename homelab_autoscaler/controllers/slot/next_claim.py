@@ -16,6 +16,7 @@ from homelab_autoscaler.claim.deadlines import is_expired
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.demand.idle_claims import is_down_while_idle
 from homelab_autoscaler.lifecycle import handover
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.standing_request import find_standing_request
@@ -96,8 +97,8 @@ def claim_if_requested(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     return StepResult(due_at and max(due_at, deps.after_requeue_delay(snapshot.now)), (waiting,))
 
 
-def replace_background_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Hand the machine of a background claim over to its schedule as soon as a window requests it."""
+def hand_over_to_schedule(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Let an open window replace a background claim, or the claim of an idle machine that is down."""
     return (
         stop_and_requeue(deps, snapshot)
         if _yields_to_schedule(snapshot, deps.operator.schedules) and hand_over(deps, snapshot)
@@ -108,7 +109,8 @@ def replace_background_claim(deps: ControllerDependencies, snapshot: SlotSnapsho
 def _yields_to_schedule(snapshot: SlotSnapshot, schedules: ScheduleLookup | None) -> bool:
     claim = snapshot.owning_claim
     is_background = claim is not None and claim.wants_machine and source_of(claim).is_background
-    return is_background and schedules is not None and schedules.due_request(snapshot) is not None
+    is_down = is_down_while_idle(snapshot.takeover, snapshot.group, snapshot.node) and snapshot.power_cut is None
+    return (is_background or is_down) and schedules is not None and schedules.due_request(snapshot) is not None
 
 
 def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:

@@ -16,7 +16,6 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.claim.manual_request import is_open_ended
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
@@ -269,8 +268,8 @@ def _may_keep_running(snapshot: SlotSnapshot) -> bool:
     claim, record = snapshot.owning_claim, snapshot.power_on_record
     if record is not None and record.is_manual:
         return True
-    is_renewal = claim is not None and claim.is_successor and is_open_ended(claim)
-    return (is_renewal or snapshot.has_owner) and not snapshot.shutdown_succeeded_since_boot
+    is_successor = claim is not None and claim.is_successor
+    return (is_successor or snapshot.has_owner) and not snapshot.shutdown_succeeded_since_boot
 
 
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:

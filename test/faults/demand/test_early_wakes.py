@@ -2,14 +2,17 @@
 
 import pytest
 from virtual.cluster import NAMESPACE
+from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
-from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Reason
+from homelab_api.core import CoreNode, Pod
+from homelab_api.v2alpha1 import Group, Reason
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power.result import PowerResult
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 
 SSH = {"ssh": {"host": "m", "secretName": "ssh", "hostKey": f"ssh-ed25519 {'A' * 68}"}}
 ONE_POWER_CYCLE = ["on", "off", "on"]
@@ -212,3 +215,83 @@ def test_packets_stop_and_the_machine_stays_off_if_the_new_claim_is_deleted(clus
     assert_cordoned_until(cluster, lambda: cluster.power() == "off", within=90)
     cluster.until("no claim", lambda: not cluster.claims(), within=300, step=10)
     assert (cluster.power(), card.packets[-1] <= deleted_at + 1) == ("off", True)
+
+
+def shut_down_manually(cluster, slot=None, **options):
+    make_idle(cluster, wake_on_lan_slot_spec() if slot is None else slot, **options)
+    cluster.apply_group(maxSize=1)
+    cluster.press_power_button()
+    cluster.until("off", lambda: cluster.power() == "off")
+
+
+def wait_for_heartbeat_to_expire(cluster):
+    cluster.until("Unknown", lambda: cluster.node().status_unknown, within=60)
+
+
+REQUESTS = {
+    "pod": lambda cluster: create_pending_pod(cluster.client, "p"),
+    "user": lambda cluster: claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None),
+    "schedule": lambda cluster: cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]}),
+}
+
+
+@pytest.mark.usefixtures("card")
+@pytest.mark.parametrize("source", ["pod", *(pytest.param(name, marks=exhaustive) for name in ("user", "schedule"))])
+@pytest.mark.parametrize(
+    ("is_early", "options"),
+    [
+        pytest.param(False, {}, marks=pytest.mark.slow),
+        pytest.param(True, {}, marks=exhaustive),  # The pod is bound to the Node, which still looks Ready.
+        pytest.param(True, {"announce_shutdown": True, "node_objects": "Keep"}, marks=exhaustive),
+        pytest.param(False, {"slot": redfish_slot_spec("m")}, marks=exhaustive),
+    ],
+)
+def test_idle_machine_that_a_user_shut_down_is_woken_once_its_heartbeat_has_expired(cluster, source, is_early, options):
+    shut_down_manually(cluster, **options)
+    if is_early:
+        REQUESTS[source](cluster)
+    wait_for_heartbeat_to_expire(cluster)
+    if not is_early:
+        cluster.run(30)
+        assert cluster.commands() == ["on", "off"]
+        REQUESTS[source](cluster)
+    cluster.until("the power-on", lambda: cluster.commands() == ONE_POWER_CYCLE, within=5)
+    cluster.run(30)
+    assert [claim.phase for claim in cluster.claims() if claim.active] == ["ready"]
+    assert source != "pod" or cluster.get(Pod, "p").status.phase == "Running"
+
+
+@exhaustive
+@pytest.mark.parametrize("source", REQUESTS)
+def test_idle_machine_that_was_only_disconnected_keeps_its_node(cluster, card, source):
+    make_idle(cluster, wake_on_lan_slot_spec())
+    uid = cluster.node().uid
+    cluster.set_behaviour("m", kubelet_hung=True)
+    wait_for_heartbeat_to_expire(cluster)
+    card.packets.clear()
+    REQUESTS[source](cluster)
+    cluster.run(20)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.run(20)
+    assert (bool(card.packets), cluster.node().uid, cluster.commands()) == (True, uid, ["on"])
+    assert [claim.phase for claim in cluster.claims() if claim.active] == ["ready"]
+
+
+@exhaustive
+@pytest.mark.usefixtures("card")
+@pytest.mark.parametrize("source", ["pod", "schedule"])
+@pytest.mark.parametrize("obstacle", ["script", "cordon", "running pod", "freeze"])
+def test_machine_without_a_heartbeat_keeps_its_claim_if_a_wake_could_do_harm(cluster, source, obstacle):
+    make_idle(cluster, {} if obstacle == "script" else wake_on_lan_slot_spec())
+    if obstacle == "cordon":
+        cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
+    elif obstacle == "running pod":
+        cluster.create_pod("backup")
+    elif obstacle == "freeze":
+        cluster.annotate(cluster.get(Group, "pool"), Freeze(since=cluster.time.now()).to_annotation())
+    cluster.run(5)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    wait_for_heartbeat_to_expire(cluster)
+    REQUESTS[source](cluster)
+    cluster.run(30)
+    assert ([claim.phase for claim in cluster.claims()], len(cluster.jobs())) == (["ready"], 1)

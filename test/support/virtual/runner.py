@@ -34,6 +34,7 @@ from virtual.daemon_sets import DaemonSet
 from virtual.drivers import redfish_slot_spec
 from virtual.operator import OperatorKilled
 from virtual.prometheus import FakePrometheus
+from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -244,7 +245,7 @@ class VirtualRunner:
     ) -> ScenarioRun:
         failure = ""
         ended_at = None
-        with FaultyCluster(fault, at, armed=scenario.before is None) as cluster:
+        with FaultyCluster(fault, at, armed=scenario.before is None) as cluster, network_card(cluster, MACHINE):
             if shuffle:
                 cluster.shuffle(shuffle)
             cluster.start_recording()
@@ -301,6 +302,8 @@ def boot_seconds_for(scenario: Scenario) -> float:
 
 
 def _slot_spec(scenario: Scenario) -> dict[str, object]:
+    if scenario.slot.get("driver") == "wakeOnLan":
+        return wake_on_lan_slot_spec()
     if scenario.slot.get("driver"):
         return redfish_slot_spec(MACHINE, **scenario.slot.get("power", {}))
     volumes = [{"name": "bmc", "mountPath": "/etc/bmc", "secretName": "bmc"}]

@@ -31,11 +31,36 @@ def request_during_shutdown(pool: VirtualPool, machine: str) -> None:
     pool.delete_claim(pool.claims()[0], "DeletedByHand")
     pool.until("the shutdown Job", lambda: any("shutdown" in job.name and not job.suspended for job in pool.jobs()))
     create_pending_pod(pool.client, "request", pool.namespace)
+    _serve_request(pool)
+    assert not WakeBackoff.read(pool.slot(machine)).active(pool.clock.now())
+
+
+def wake_during_slow_shutdown(pool: VirtualPool, machine: str) -> None:
+    """A pod arrives while the kubelet outlives the shutdown Job by 90 s. It runs only after a magic packet."""
+    del machine
+    pool.delete_claim(pool.claims()[0], "Idle")
+    pool.until("the shutdown Job", lambda: any("shutdown" in job.name and job.succeeded for job in pool.jobs()))
+    create_pending_pod(pool.client, "request", pool.namespace)
+    pool.pass_time(80)
+    assert not pool.client.get(Pod, "request", pool.namespace).spec.node_name
+    assert any(claim.phase == "booting" for claim in pool.claims())
+    _serve_request(pool)
+
+
+def wake_after_manual_shutdown(pool: VirtualPool, machine: str) -> None:
+    """A user shuts the idle machine down, and a pod wakes it before its idle timeout has ended."""
+    pool.send_manual_command("off")
+    pool.until("the heartbeat expires", lambda: pool.node(f"node-{machine}").status_unknown)
+    create_pending_pod(pool.client, "request", pool.namespace)
+    pool.until("the boot", lambda: any(claim.phase == "booting" for claim in pool.claims()), limit=60)
+    _serve_request(pool)
+
+
+def _serve_request(pool: VirtualPool) -> None:
     pool.until("the pod runs", lambda: pool.client.get(Pod, "request", pool.namespace).status.phase == "Running")
     pool.settle()
     pool.client.delete(Pod, "request", pool.namespace, grace_period=0)
     pool.until("the release", lambda: not any(claim.wants_machine for claim in pool.claims()))
-    assert not WakeBackoff.read(pool.slot(machine)).active(pool.clock.now())
 
 
 def wait_for_late_label(pool: VirtualPool, machine: str) -> None:
@@ -74,6 +99,21 @@ WAKE_SCENARIOS: Final = (
         before=boot,
         slot={"driver": "redfish"},
         group={"wakeOnDemand": {"idleTimeout": "1m"}},
+        virtual_only=True,
+    ),
+    Scenario(
+        wake_during_slow_shutdown,
+        before=boot,
+        slot={"driver": "wakeOnLan"},
+        machine={"stop_seconds": 90, "boot_seconds": 20},
+        group={"wakeOnDemand": {"idleTimeout": "1m"}},
+        virtual_only=True,
+    ),
+    Scenario(
+        wake_after_manual_shutdown,
+        before=boot,
+        slot={"driver": "wakeOnLan"},
+        group={"wakeOnDemand": {"idleTimeout": "5m"}},
         virtual_only=True,
     ),
     Scenario(
