@@ -116,7 +116,8 @@ def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
 def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> StepResult:
     """End the shutdown with its Job's result, once the Job has failed or its settle time is over."""
     if not job.finished or (job.succeeded and snapshot.settle_until() is not None):
-        return CONTINUE  # The machine may still be powering off.
+        # The Job monitor has missed a Job that ended quickly or during a restart. A wake may wait for its result.
+        return StepResult(monitor=job.finished)
     if not snapshot.shutdown_record.in_progress or not was_unsuspended_by_operator(job):
         return CONTINUE  # There is no shutdown to end, or `lifecycle/jobs/tampering.py` handles the Job.
     end_if_finished(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, job))

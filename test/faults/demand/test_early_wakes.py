@@ -183,6 +183,19 @@ def test_machine_that_hangs_in_its_shutdown_stays_cordoned_and_another_is_woken(
 
 
 @exhaustive
+def test_packets_start_at_once_if_the_job_ended_while_the_operator_was_down(cluster, card):
+    cluster.set_power_script("off", "m", seconds=3)
+    make_idle(cluster, wake_on_lan_slot_spec(), idle_timeout="10s", stop_seconds=90)
+    cluster.until("the power-off", lambda: cluster.commands() == ["on", "off"])
+    cluster.kill_operator()
+    card.packets.clear()
+    create_pending_pod(cluster.client, "p")
+    cluster.run(5)
+    cluster.start()
+    cluster.until("a packet", lambda: card.packets, within=5)
+
+
+@exhaustive
 def test_users_claim_starts_the_packets_too(cluster, card):
     begin_shutdown(cluster)
     card.packets.clear()

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 
-from harness.scenarios.lifecycle import Scenario, boot
+from harness.scenarios.lifecycle import Scenario, boot, wait_until_off
 from homelab_api.core import CoreNode, Pod
+from homelab_api.v2alpha1.pod import MIN_JOB_TTL
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.keep_offs import keep_off
 from homelab_autoscaler.runtime import MergePatch
@@ -54,6 +55,12 @@ def wake_after_manual_shutdown(pool: VirtualPool, machine: str) -> None:
     create_pending_pod(pool.client, "request", pool.namespace)
     pool.until("the boot", lambda: any(claim.phase == "booting" for claim in pool.claims()), limit=60)
     _serve_request(pool)
+
+
+def _wait_until_jobs_expire(pool: VirtualPool, machine: str) -> None:
+    """Outlast the Jobs of the superseded claim. Otherwise they would expire in only some runs."""
+    wait_until_off(pool, machine)
+    pool.settle(MIN_JOB_TTL)
 
 
 def _serve_request(pool: VirtualPool) -> None:
@@ -104,6 +111,7 @@ WAKE_SCENARIOS: Final = (
     Scenario(
         wake_during_slow_shutdown,
         before=boot,
+        wait_for_end=_wait_until_jobs_expire,
         slot={"driver": "wakeOnLan"},
         machine={"stop_seconds": 90, "boot_seconds": 20},
         group={"wakeOnDemand": {"idleTimeout": "1m"}},
@@ -112,6 +120,7 @@ WAKE_SCENARIOS: Final = (
     Scenario(
         wake_after_manual_shutdown,
         before=boot,
+        wait_for_end=_wait_until_jobs_expire,
         slot={"driver": "wakeOnLan"},
         group={"wakeOnDemand": {"idleTimeout": "5m"}},
         virtual_only=True,
