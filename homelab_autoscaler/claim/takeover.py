@@ -143,7 +143,8 @@ class Takeover:
         if claim is not None and claim.wants_machine:
             yields_to_users = source_of(claim).yields_to_users or awaits_power_test(claim)
             return source_of(claim).is_background or self.is_down or (is_user and yields_to_users)
-        if not (claim and claim.active) and not (self._is_running and self._is_unclaimed_shutdown):
+        may_run = self._is_running or self.is_wakeable
+        if not (claim and claim.active) and not (may_run and self._is_unclaimed_shutdown):
             return False
         taker = self.taker(Stage.WAKEABLE if self.is_wakeable else None)
         return is_user if taker is USER else taker is not NOBODY

@@ -196,6 +196,20 @@ def test_packets_start_at_once_if_the_job_ended_while_the_operator_was_down(clus
 
 
 @exhaustive
+def test_packets_start_after_the_shutdown_of_a_machine_without_a_claim(cluster, card):
+    begin_shutdown(cluster, stop_seconds=1)
+    cluster.until("no claim", lambda: not cluster.claims(), step=5)
+    cluster.set_behaviour("m", stop_seconds=30)
+    cluster.press_power_button()
+    cluster.until("the second power-off", lambda: cluster.commands() == ["on", "off"] * 2, step=2)
+    card.packets.clear()
+    create_pending_pod(cluster.client, "p")
+    cluster.until("a packet", lambda: card.packets, within=3)
+    assert_cordoned_until(cluster, lambda: cluster.power() == "booting", within=40)
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=20)
+
+
+@exhaustive
 def test_users_claim_starts_the_packets_too(cluster, card):
     begin_shutdown(cluster)
     card.packets.clear()
