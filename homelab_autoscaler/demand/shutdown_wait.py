@@ -1,4 +1,7 @@
-"""Decides whether pending pods can wait for a machine that is shutting down. See docs/design/wake-on-demand.md."""
+"""Decides how long pending pods wait for a shutdown to end, before they wake another machine.
+
+This applies if `claim/takeover.py` does not let them take the machine back. See docs/design/wake-on-demand.md.
+"""
 
 from __future__ import annotations
 

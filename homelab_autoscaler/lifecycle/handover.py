@@ -59,9 +59,9 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     """
     snapshot, operator = inputs.snapshot, inputs.operator
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
-    is_withheld = slot.deleting or is_under_test(slot) or snapshot.keep_off
-    is_withheld = is_withheld or snapshot.takeover.awaits_delayed_stop(snapshot.node, snapshot.now, inputs.settings)
-    if is_withheld or snapshot.is_shed or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
+    is_withheld = slot.deleting or is_under_test(slot) or snapshot.keep_off or snapshot.is_shed or snapshot.is_reclaimed
+    needs_retry = snapshot.takeover.awaits_delayed_stop(snapshot.node, snapshot.now, inputs.settings)
+    if is_withheld or needs_retry or snapshot.identity.wrong_machine_message:
         return None
     if (restored := restore_request(snapshot, operator)) is not None:
         # Only the drain of a running machine is aborted by a handover. Any other shutdown has to end first.

@@ -107,7 +107,9 @@ def is_ignored_replacement(snapshot: SlotSnapshot, pod: Pod) -> bool:
     Like a DaemonSet's pod, it would come back after each eviction, so the drain leaves it alone.
     """
     started_at = current_drain_start(snapshot) if is_cancelled_if_stuck(snapshot) else None
-    return started_at is not None and is_ignored(pod, snapshot.group) and pod.was_scheduled_after(started_at)
+    if started_at is None or not is_ignored(pod, snapshot.group):
+        return False
+    return pod.was_scheduled_after(started_at) or bool(find_replacements([pod], snapshot.shutdown_record.evicted_once))
 
 
 def find_evicted_once(snapshot: SlotSnapshot, pods: Sequence[Pod], started_at: datetime) -> tuple[str, ...]:
