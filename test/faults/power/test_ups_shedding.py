@@ -369,7 +369,7 @@ def test_failing_shutdown_is_retried_with_pauses_and_claim_returns(cluster, powe
     jobs = {write.name for write in cluster.writes() if write.resource == "jobs" and "shutdown" in write.name}
     assert len(jobs) == (5 if power == "up" else 1), "one Job every two minutes, while the machine runs"
     report(cluster, MAINS)
-    wait_until_ready(cluster, within=400)
+    wait_until_ready(cluster, within=650)  # The failed script may have sent its command.
 
 
 @pytest.mark.exhaustive
