@@ -1,7 +1,10 @@
 """Decides who may take a machine over once its claim has ended. `RULES` is the table.
 
-Until a power-off command may have taken effect, a new request gets the running machine back. The new claim is a
-*successor*. `lifecycle/handover.py` finds the source that requests one. See docs/design/claims.md.
+A new request gets the running machine back, unless the machine may have received its power-off command. The new claim
+is a *successor*. `lifecycle/handover.py` finds the source that requests one.
+
+A machine has *outlasted* a command once it has kept running for so long that the command can no longer take effect. The
+command then counts as not sent. See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -41,10 +44,10 @@ class Cause(Enum):
     IDLE = auto()
     """Its idle timeout has ended."""
     ENDED = auto()
-    """Its request has ended, for example by an expiry or `unclaim`. An `ENFORCED` cause that is over also counts."""
+    """Its request has ended, for example by an expiry, by `unclaim`, or by a keep-off that was then undone."""
     DELETED = auto()
     """A user has run `unclaim --force` or `kubectl delete nodeclaim`."""
-    ENFORCED = auto()
+    MUST_BE_OFF = auto()
     """A keep-off, a kill switch or a power cut is in effect."""
 
 
@@ -52,7 +55,7 @@ class Stage(Enum):
     """How far the shutdown has progressed."""
 
     NOT_SENT = auto()
-    """No command can take effect: the node is being drained, or each Job was refused, sent nothing or was outlasted."""
+    """The node is being drained, or no Job so far has changed anything."""
     INHIBITED = auto()
     """Like `NOT_SENT`, and the last Job was refused because of a systemd inhibitor."""
     STUCK = auto()
@@ -66,23 +69,23 @@ class Stage(Enum):
 class Taker(Enum):
     """Who may take the machine over."""
 
-    NOBODY = auto()
+    NONE = auto()
     USER = auto()
     ANY_REQUEST = auto()
     """A user, a pod, a schedule or any other source."""
-    OPERATOR = auto()
+    AUTOMATIC = auto()
     """Any request. Without one, wake on demand claims the machine, which cancels the shutdown."""
 
 
-NOBODY, USER, ANY_REQUEST, OPERATOR = Taker
+NONE, USER, ANY_REQUEST, AUTOMATIC = Taker
 
 # fmt: off
-_COLUMNS: Final =   (Stage.NOT_SENT, Stage.INHIBITED, Stage.STUCK, Stage.MAYBE_SENT, Stage.WAKEABLE)
+_COLUMNS: Final =      (Stage.NOT_SENT, Stage.INHIBITED, Stage.STUCK, Stage.MAYBE_SENT, Stage.WAKEABLE)
 RULES: Final = {
-    Cause.IDLE:     (ANY_REQUEST,    OPERATOR,        OPERATOR,    NOBODY,           ANY_REQUEST),
-    Cause.ENDED:    (ANY_REQUEST,    ANY_REQUEST,     OPERATOR,    NOBODY,           ANY_REQUEST),
-    Cause.DELETED:  (USER,           USER,            USER,        NOBODY,           USER),
-    Cause.ENFORCED: (NOBODY,         NOBODY,          NOBODY,      NOBODY,           NOBODY),
+    Cause.IDLE:        (ANY_REQUEST,    AUTOMATIC,       AUTOMATIC,   NONE,             ANY_REQUEST),
+    Cause.ENDED:       (ANY_REQUEST,    ANY_REQUEST,     AUTOMATIC,   NONE,             ANY_REQUEST),
+    Cause.DELETED:     (USER,           USER,            USER,        NONE,             USER),
+    Cause.MUST_BE_OFF: (NONE,           NONE,            NONE,        NONE,             NONE),
 }
 # fmt: on
 
@@ -94,13 +97,13 @@ class Takeover:
     Attributes:
         slot: The slot.
         claims: All claims that name the slot.
-        is_enforced: Whether `Cause.ENFORCED` applies. A caller that rejects each such cause itself can leave this out.
+        must_be_off: See `Cause.MUST_BE_OFF`. A caller that checks those causes itself can leave this out.
         ready_boot_id: The boot ID of the Node if it is Ready. A caller that only creates claims can leave this out.
     """
 
     slot: Node
     claims: Sequence[NodeClaim]
-    is_enforced: bool = False
+    must_be_off: bool = False
     ready_boot_id: str = ""
 
     @cached_property
@@ -118,8 +121,8 @@ class Takeover:
     def cause(self) -> Cause:
         """The row of the table."""
         claim = self.claim
-        if self.is_enforced:
-            return Cause.ENFORCED
+        if self.must_be_off:
+            return Cause.MUST_BE_OFF
         # A pending shutdown without a claim means that a user has force-deleted the claim.
         is_deleted = is_deleted_by_user(claim) if claim else find_orphaned_shutdown(self.slot, self.claims, ())
         if is_deleted or self.is_forced:
@@ -138,7 +141,7 @@ class Takeover:
         return RULES[self.cause][_COLUMNS.index(stage or self.stage)]
 
     def allows(self, source: ClaimSource | None = None) -> bool:
-        """Return whether this source, or every source for None, may create a successor now."""
+        """Return whether the source may create a successor now. The default is any source other than a user."""
         claim, is_user = self.claim, source is MANUAL
         if claim is not None and claim.wants_machine:
             yields_to_users = source_of(claim).yields_to_users or awaits_power_test(claim)
@@ -147,7 +150,7 @@ class Takeover:
         if not (claim and claim.active) and not (may_run and self._is_unclaimed_shutdown):
             return False
         taker = self.taker(Stage.WAKEABLE if self.is_wakeable else None)
-        return is_user if taker is USER else taker is not NOBODY
+        return is_user if taker is USER else taker is not NONE
 
     @property
     def is_down(self) -> bool:
@@ -196,7 +199,7 @@ class Takeover:
         return (self.outlasted_at(node, now, settings) or now) > now + longest_wait
 
     def outlasted_at(self, node: CoreNode | None, now: datetime, settings: Settings) -> datetime | None:
-        """Return when that command can no longer take effect, provided that the Node stays Ready.
+        """Return when the machine will have outlasted the command of `maybe_sent_at`, if its Node stays Ready.
 
         The result is None if there is no such command, or if the Node is not Ready.
         """
@@ -216,7 +219,7 @@ class Takeover:
         """Return whether the machine was powered on again or became ready after a shutdown Job ended at this time."""
         # Magic packets prove nothing while the old boot may still run.
         for status in () if self._record.old_boot_may_run else (claim.status for claim in self.claims):
-            # Times are whole seconds. A startup in the Job's last second followed it, unless the Job was for its claim.
+            # Times are whole seconds. In a tie, the startup came last if its claim has had no shutdown yet.
             is_restart = status.power_requested_at == at and not status.shutdown_attempts
             if is_restart or (status.ready_at or status.power_requested_at or at) > at:
                 return True
@@ -232,7 +235,7 @@ class Takeover:
 
     @property
     def _has_unrecorded_job(self) -> bool:
-        """Whether a shutdown Job was counted, which precedes its start, and the slot does not show its result yet."""
+        """Whether a shutdown Job may have started, and the slot does not show its result yet."""
         record, claim = self._record, self.claim
         counted_job = claim.status.shutdown_job_name if claim else record.last_attempt_job_name
         if not counted_job:
@@ -245,7 +248,7 @@ class Takeover:
     def _is_unclaimed_shutdown(self) -> bool:
         """Whether a shutdown has begun for a machine without an active claim.
 
-        Until then, a guard may keep the machine on for another reason. The drain after a failed boot does not count,
+        An earlier successor could prevent an adoption or a reclaim. The drain after a failed boot does not count,
         because its power cycle is the retry.
         """
         record, claim, power_on = self._record, self.claim, PowerOnRecord.read(self.slot)

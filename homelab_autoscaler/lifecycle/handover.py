@@ -88,7 +88,7 @@ def _cancel_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
     claim, group = snapshot.owning_claim, snapshot.group
     if claim is None or group is None or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
         return None
-    if snapshot.takeover.taker() is Taker.OPERATOR:
+    if snapshot.takeover.taker() is Taker.AUTOMATIC:
         return ClaimRequest(WAKE_ON_DEMAND, requested_by="a systemd inhibitor")
     # Without wake on demand, only the claim that a keep-off has ended can keep the machine for the blocking pods.
     was_kept_off = claim.active and claim.deleting and end_reason(claim) is Reason.KEPT_OFF
@@ -137,7 +137,7 @@ def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: da
 def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has_manual_request: bool) -> bool:
     """Return whether the way in which the last claim ended rules out a handover."""
     claim = snapshot.owning_claim
-    if snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NOBODY, Taker.USER}:
+    if snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NONE, Taker.USER}:
         return True  # `successor_due_at` waits for that stage.
     if claim is None or claim.active or claim.status.reason is Reason.SUPERSEDED:
         return False

@@ -139,9 +139,9 @@ class SlotObjects:
     def takeover(self) -> Takeover:
         """Who may take the machine over."""
         schedule = effective_schedule(self.schedules)
-        is_enforced = self.keep_off or self.is_shed or (schedule and schedule.spec.kill_switch)
+        must_be_off = self.keep_off or self.is_shed or (schedule and schedule.spec.kill_switch)
         boot_id = self.node.status.node_info.boot_id if self.node and self.power is PowerState.ON else ""
-        return Takeover(self.slot, self.claims, bool(is_enforced), boot_id)
+        return Takeover(self.slot, self.claims, bool(must_be_off), boot_id)
 
     @cached_property
     def unclaimed_since_resume(self) -> datetime | None:

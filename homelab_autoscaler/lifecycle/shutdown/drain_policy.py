@@ -185,7 +185,7 @@ def shed_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
 def is_cancelled_if_stuck(snapshot: SlotSnapshot) -> bool:
     """Return whether wake on demand takes the machine back if its drain makes no progress."""
     claim, group, takeover = snapshot.owning_claim, snapshot.group, snapshot.takeover
-    if claim is None or not claim.deleting or takeover.taker(Stage.STUCK) is not Taker.OPERATOR:
+    if claim is None or not claim.deleting or takeover.taker(Stage.STUCK) is not Taker.AUTOMATIC:
         return False
     is_closed = end_reason(claim) is Reason.SCHEDULE_ENDED and not is_on_demand_outside_windows(snapshot.schedules)
     return takeover.cause is Cause.IDLE or (
