@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaim
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim
 from homelab_autoscaler.actions import claims, pool_claims
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
@@ -19,7 +19,8 @@ from homelab_autoscaler.actions.lookup import find_pool, list_slot_schedules
 from homelab_autoscaler.claim.create import SlotTakenError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, MANUAL_POWER_ON, source_of
+from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.claim.transitions import is_released_by_user
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.runtime import ConflictError, DeniedError, InvalidError, MergePatch, NotFoundError
@@ -65,7 +66,8 @@ def keep_on(actor: Actor, slot: Node, *, force: bool, may_power_on: bool) -> Out
     extendable = {MANUAL, MANUAL_POWER_ON} if current and current.phase is ClaimPhase.READY else {MANUAL}
     if current and source_of(current) in extendable:
         return Outcome(written=_extend(actor, current, now + EXPIRY, annotations))
-    if current and (shared := pool_claims.leave_to_autoscaler(actor, slot, current)):
+    needs_wake = may_power_on and current and _is_adopted_and_down(current)
+    if current and not needs_wake and (shared := pool_claims.leave_to_autoscaler(actor, slot, current)):
         return shared
     if find_claim_to_renew(slot, slot_claims) or ShedClaim.read(slot):
         return Outcome(written=current)  # A new claim would replace the request that the operator is about to restore.
@@ -82,6 +84,10 @@ def keep_on(actor: Actor, slot: Node, *, force: bool, may_power_on: bool) -> Out
         if active is current and not any(entry.active and entry != current for entry in others):
             raise
     return Outcome()  # Another client was faster, or the machine has to finish its shutdown.
+
+
+def _is_adopted_and_down(claim: NodeClaim) -> bool:
+    return source_of(claim) is ADOPTION and is_condition_true(claim, ClaimCondition.MACHINE_OBSERVED_OFF)
 
 
 def _extend(actor: Actor, claim: NodeClaim, until: datetime, annotations: dict[str, str]) -> NodeClaim | None:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
-from homelab_api.v2alpha1 import Reason
+from homelab_api.v2alpha1 import ClaimCondition, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import (
     ADOPTION,
@@ -20,6 +20,7 @@ from homelab_autoscaler.claim.sources import (
     awaits_power_test,
     source_of,
 )
+from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.claim.transitions import end_reason, is_released_by_user
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.slot.power_test import has_passed_test, is_under_test
@@ -36,7 +37,7 @@ def find_standing_request(snapshot: SlotSnapshot, operator: SourceState) -> Stan
     record = _carried_record(snapshot)
     if record is None or is_kill_switch_on(snapshot) or (snapshot.keep_off and not snapshot.is_kubelet_running):
         return None
-    has_ended = has_passed_test(snapshot.slot) if record.untested else _has_adoption_ended(snapshot, operator)
+    has_ended = has_passed_test(snapshot.slot) if record.untested else _has_adoption_ended(snapshot, record, operator)
     return None if has_ended else record
 
 
@@ -67,12 +68,20 @@ def _ends_request(claim: NodeClaim) -> bool:
     return is_released_by_user(claim)
 
 
-def _has_adoption_ended(snapshot: SlotSnapshot, operator: SourceState) -> bool:
+def _has_adoption_ended(snapshot: SlotSnapshot, record: StandingRequest, operator: SourceState) -> bool:
     """Return whether a user, an idle timeout, Cluster Autoscaler or a schedule decides when the machine powers off."""
     claim, group = snapshot.owning_claim, snapshot.group
-    is_replaced = claim is not None and claim.active and source_of(claim) in {MANUAL, AUTOSCALER}
+    carrier = next(entry for entry in snapshot.claims if entry.uid == record.claim_uid)
+    is_replaced = claim is not None and claim.active and _replaces_adoption(claim, carrier)
     ends_when_idle = group is not None and not group.uses_cluster_autoscaler
     return is_replaced or ends_when_idle or snapshot.is_reclaimed or bool(operator.schedule_objection(snapshot, None))
+
+
+def _replaces_adoption(claim: NodeClaim, adoption: NodeClaim) -> bool:
+    """Return whether the claim ends the adoption. A timed claim for a machine that went down only wakes it."""
+    has_failed = not adoption.active and adoption.status.reason is not Reason.SUPERSEDED
+    went_down = has_failed or is_condition_true(adoption, ClaimCondition.MACHINE_OBSERVED_OFF)
+    return source_of(claim) in {MANUAL, AUTOSCALER} and not (went_down and claim.spec.expires_at)
 
 
 def resume_request(snapshot: SlotSnapshot, operator: SourceState) -> ClaimRequest | None:

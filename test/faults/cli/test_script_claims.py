@@ -155,6 +155,17 @@ class TestOtherRequests:
         work(cluster, 40, start(cluster))
         assert (current(cluster).uid, current(cluster).spec.expires_at) == (before.uid, before.spec.expires_at)
 
+    @pytest.mark.parametrize("down_for", [90, 900])
+    def test_adoption_resumes_after_a_script_has_woken_its_machine(self, cluster, down_for):
+        cluster.apply_group(adoptRunningMachines=True)
+        add_machine(cluster, on=True)
+        cluster.until("ready", lambda: any(entry.phase == "ready" for entry in cluster.claims()))
+        cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+        cluster.run(down_for)
+        start(cluster, timeout=60)
+        cluster.run(PAST_EXPIRY)
+        assert (current(cluster).spec.request.call, cluster.power()) == (Call.ADOPT, "up")
+
     def test_short_keep_for_is_extended(self, cluster):
         cluster.apply_group(manualPowerOn={"keepFor": "2m"})
         add_machine(cluster)
