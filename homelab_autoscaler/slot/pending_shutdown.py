@@ -21,7 +21,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Self
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.record import Flag, Record, Text, Time
 
@@ -142,7 +142,7 @@ def needs_shutdown(
         claim: Any claim of the slot.
         jobs: The slot's lifecycle Jobs.
         appears_off: The node exists, is not Ready and has no kubelet heartbeat, and the caller accepts that as
-            evidence of a power-off. It ends the pending shutdown only if the machine was ready before.
+            evidence of a power-off. It ends the pending shutdown only if the machine was running before.
         record: The slot's annotation. It can show that this claim's shutdown completed even after the Job was deleted.
     """
     # A completed claim was confirmed off or abandoned, even if its finalizer has not been removed yet.
@@ -154,7 +154,10 @@ def needs_shutdown(
         return False
     # Only a ready claim can fail with MACHINE_GONE.
     was_ready = claim.phase is ClaimPhase.READY or claim.status.reason is Reason.MACHINE_GONE
-    return not (appears_off and was_ready)
+    # An adoption without a startup Job found its machine running, so no boot can be under way.
+    is_failed_adoption = claim.spec.request.call is Call.ADOPT and claim.phase is ClaimPhase.FAILED
+    was_running = was_ready or (is_failed_adoption and not claim.status.job_name)
+    return not (appears_off and was_running)
 
 
 def pending_annotation(slot: Node, claim_uid: str, now: datetime) -> dict[str, str | None]:

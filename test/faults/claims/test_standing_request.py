@@ -175,6 +175,22 @@ def test_pod_wakes_an_adopted_machine_that_is_down_and_the_adoption_resumes(clus
 
 
 @pytest.mark.exhaustive
+def test_pod_wakes_a_machine_whose_resumed_adoption_failed_before_it_was_ready(cluster):
+    start_as(cluster, "Adopt", wakeOnDemand={"pods": "Pinned", "idleTimeout": "2m"}, template={"capacity": CAPACITY})
+    set_cordon(cluster, True)
+    reboot_slowly(cluster)
+    cluster.run(60)
+    go_down(cluster, 120)
+    set_cordon(cluster, False)
+    cluster.until("the adoption has failed", lambda: not any(c.active for c in cluster.claims()), within=1800, step=60)
+    create_pending_pod(cluster.client, "app", nodeSelector={"kubernetes.io/hostname": "node-m"})
+    wait_for(cluster, "WakeOnDemand", within=600)
+    cluster.client.delete(Pod, "app", NAMESPACE)
+    wait_for(cluster, "Adopt", within=600)
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.exhaustive
 def test_adopted_machine_is_left_to_the_owner_who_powers_it_on(cluster):
     start_as(cluster, "Adopt", slot={"killIfCommands": ["game"]})
     reboot_slowly(cluster)
