@@ -59,7 +59,7 @@ class ShutdownRecord(RecordWithDefaults):
     earlier_sent_at: Time | None = None
     """When the last of the earlier Jobs ended whose command may still take effect."""
     unconfirmed_boot_id: Text = ""
-    """The boot that the command of a failed or lost Job may have reached. Absent for a machine that suspends."""
+    """The boot that an unconfirmed power-off command may have reached. Absent for a machine that suspends."""
     outlasted: Flag = False
     """No command of a finished Job can still take effect: the node has stayed Ready long enough, or has booted."""
     last_attempt_job_name: Name = ""
@@ -93,6 +93,11 @@ class ShutdownRecord(RecordWithDefaults):
         """When the last Job ended that may have sent its command, unless the machine has outlasted that command."""
         last = None if self.sent_no_command else self.ended_at
         return None if self.outlasted else last or self.earlier_sent_at
+
+    @property
+    def boot_id_at_power_off(self) -> str:
+        """The boot ID in `node_at_power_off`, or ""."""
+        return self.node_at_power_off.split("/", 2)[-1]
 
     def started(self, at: datetime, window: timedelta, job_name: str, claim_uid: str) -> ShutdownRecord:
         """Start a new shutdown with this Job and requester, and no drain yet.

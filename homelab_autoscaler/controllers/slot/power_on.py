@@ -131,6 +131,10 @@ def record_end_of_old_boot(deps: ControllerDependencies, snapshot: SlotSnapshot)
     node = get_or_none(deps.client, CoreNode, snapshot.node_name, namespace=None)
     if not _is_old_boot_over(deps, replace(snapshot, node=node)):
         return StepResult(deps.after_requeue_delay(snapshot.now))
+    claim, power = snapshot.owning_claim, snapshot.slot.spec.power
+    if node and node.status_unknown and claim and claim.is_starting_up and not (power and power.sleep):
+        # The machine may only be disconnected, so the readiness gate still has to reject this boot.
+        record = replace(record, unconfirmed_boot_id=record.boot_id_at_power_off)
     changes = ShutdownRecord.changes(snapshot.slot, replace(record, old_boot_may_run=False))
     was_patched = patch_slot_records(deps.client, deps.recorder, snapshot.slot, changes)
     return stop_and_requeue(deps, snapshot) if was_patched else CONTINUE

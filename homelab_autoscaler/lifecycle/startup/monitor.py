@@ -216,7 +216,8 @@ def _wait_for_job(
 
 
 def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:
-    return uses_wake_on_lan(snapshot.slot) and snapshot.node is not None and not snapshot.gate_blocker(snapshot.node)
+    is_usable = snapshot.node is not None and not snapshot.gate_blocker(snapshot.node)
+    return uses_wake_on_lan(snapshot.slot) and is_usable and snapshot.takeover.maybe_sent_at is None
 
 
 def _enforce_job_timeout(

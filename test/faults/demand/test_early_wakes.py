@@ -156,6 +156,17 @@ def test_network_outage_during_a_power_off_does_not_count_as_a_boot(cluster, car
 
 
 @exhaustive
+@pytest.mark.usefixtures("card")
+def test_old_boot_gets_no_pod_when_it_reports_again_after_its_heartbeat_expired(cluster):
+    begin_shutdown(cluster)
+    create_pending_pod(cluster.client, "p")
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(60)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    assert_pod_runs_after_the_next_boot(cluster)
+
+
+@exhaustive
 @pytest.mark.parametrize("sleep", [None, "keepNode"])
 def test_machine_that_never_goes_down_gets_the_pod_after_ten_minutes(cluster, card, sleep):
     begin_shutdown(cluster, sleep=sleep, power_off="lie")
