@@ -165,6 +165,11 @@ def source_of(claim: NodeClaim) -> ClaimSource:
     return SOURCES[claim.spec.request.call]
 
 
+def may_power_on(claim: NodeClaim) -> bool:
+    """Return whether the claim starts a machine that is off, instead of waiting for it."""
+    return not source_of(claim).never_powers_on and claim.spec.requested_by != RESUMED_ADOPTION
+
+
 def awaits_power_test(claim: NodeClaim) -> bool:
     """Return whether the claim only keeps its machine on until a power test passes."""
     return source_of(claim) is MANUAL and claim.spec.requested_by == INIT_REQUESTER

@@ -21,7 +21,7 @@ from homelab_autoscaler.claim.availability import (
 )
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.ranking import slot_rank
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import may_power_on
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.demand.cluster import key_of
@@ -157,7 +157,7 @@ class Candidates:
 
     def _why_not_ready_soon(self, entry: Candidate, claim: NodeClaim, node: CoreNode | None) -> Rejection | None:
         """Return why a pending or booting claim is not expected to become ready soon, or None."""
-        if source_of(claim).never_powers_on:
+        if not may_power_on(claim):
             return _unavailable("is waiting to be powered on manually")
         if (record := ShutdownRecord.read(entry.slot)).is_old_boot(node) and record.ended_at is not None:
             seconds = self._settings.power_off_wait + self._settings.heartbeat_timeout

@@ -137,8 +137,9 @@ def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: da
 def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has_manual_request: bool) -> bool:
     """Return whether the way in which the last claim ended rules out a handover."""
     claim = snapshot.owning_claim
+    # A command that may have been sent only delays the successor. See `successor_due_at`.
     if snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NONE, Taker.USER}:
-        return True  # `successor_due_at` waits for that stage.
+        return True
     if claim is None or claim.active or claim.status.reason is Reason.SUPERSEDED:
         return False
     if snapshot.is_kubelet_running:

@@ -121,7 +121,7 @@ def _has_resumed(heartbeats: HeartbeatTracker, snapshot: SlotSnapshot, record: P
 
 
 def record_end_of_old_boot(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Store that an unconfirmed power-off can no longer take effect. The evidence for that does not last."""
+    """Store that an unconfirmed power-off can no longer take effect. Later, the Node may not show that."""
     record = snapshot.shutdown_record
     if not record.old_boot_may_run:
         return CONTINUE

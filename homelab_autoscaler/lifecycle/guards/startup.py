@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
-from homelab_autoscaler.claim.sources import RESUMED_ADOPTION, source_of
+from homelab_autoscaler.claim.sources import may_power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.status import conditions
@@ -33,7 +33,7 @@ def kept_off(inputs: GuardInput) -> Blocked | None:
 def never_powers_on(inputs: GuardInput) -> Blocked | None:
     """Do not start a machine for a claim that only keeps it on, for example after a manual power-on."""
     claim = inputs.snapshot.owning_claim
-    if claim is None or not (source_of(claim).never_powers_on or claim.spec.requested_by == RESUMED_ADOPTION):
+    if claim is None or may_power_on(claim):
         return None
     message = (
         f"claim {claim.name} only keeps the machine on while it is running. Power the machine on manually, or run "

@@ -107,7 +107,9 @@ def build_power_command(slot: Node, action: PowerAction, image: str, *, keep_rel
     )
     steps = [_with_last_address(step, slot) for step in driver_steps(spec.power, action)]
     if action is PowerAction.ON and uses_wake_on_lan(slot) and ShutdownRecord.read(slot).old_boot_may_run:
-        steps = [replace(step, settings={**step.settings, SHUTTING_DOWN: True}) for step in steps]
+        # A probe can mistake a network outage for a boot. Only a resume needs one, because it keeps the boot ID.
+        probing: JsonObject = {} if spec.power.sleep else {"lastAddress": ""}
+        steps = [replace(step, settings={**step.settings, **probing, SHUTTING_DOWN: True}) for step in steps]
     request = _power_request(slot, action, steps, timeout)
     if action is PowerAction.ON:
         ports = tuple(port for step in driver_steps(spec.power, PowerAction.OFF) if (port := step.machine_port))

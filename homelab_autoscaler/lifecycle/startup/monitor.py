@@ -193,7 +193,7 @@ def _wait_for_job(
         deps.denials.record_pod_created(DenialKey(*snapshot.key))
     awaits_return = f'"{SHUTTING_DOWN}"' in template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")
     if awaits_return and _needs_no_more_packets(snapshot):
-        deps.jobs.delete(job)  # Behind a router or firewall, the sender cannot see that the machine has returned.
+        deps.jobs.delete(job)  # The sender cannot always see that the machine has returned.
         return deps.after_requeue_delay(snapshot.now)
     denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
     if denial_message:

@@ -116,7 +116,7 @@ def test_machine_goes_and_returns_while_the_operator_is_down(cluster, card, slee
     cluster.run(10)
     cluster.kill_operator()
     cluster.run(120)
-    assert card.packets[-1] < cluster.seconds - 20
+    assert (card.packets[-1] < cluster.seconds - 20) == bool(sleep), "only the operator can see a new boot ID"
     cluster.start()
     cluster.until("scheduled", lambda: scheduled_on(cluster), within=15)
     assert has_returned(cluster)
@@ -152,7 +152,7 @@ def test_network_outage_during_a_power_off_does_not_count_as_a_boot(cluster, car
         card.drops_probes = is_disconnected
         cluster.set_behaviour("m", kubelet_hung=is_disconnected)
         cluster.run(20)
-    assert_cordoned_until(cluster, lambda: cluster.power() == "off", within=60)
+    assert_pod_runs_after_the_next_boot(cluster)
 
 
 @exhaustive
