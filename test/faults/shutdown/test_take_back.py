@@ -111,6 +111,7 @@ def block_drain(cluster):
 # Jobs that changed nothing
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("code", "request_machine"),
@@ -184,6 +185,7 @@ def test_broken_driver_keeps_its_attempt_limit_and_degrades_the_pool(cluster):
     assert_taken_back(cluster)
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("stop", [block_drain, lambda cluster: fail_shutdowns(cluster, ExitCode.INHIBITED)])
 def test_only_a_user_takes_back_the_machine_of_a_deleted_claim(cluster, stop):
@@ -232,6 +234,7 @@ def deny_retry_after_unconfirmed_command(cluster):
     cluster.intercept_requests(RequestDenier([(RequestPattern("PATCH", ".*/jobs/.*"), RBAC_DENIAL)]).respond)
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("fail", "request_machine"),
@@ -342,6 +345,7 @@ def test_power_off_before_the_last_boot_does_not_delay_a_take_back(cluster):
 # Reasons that are withdrawn
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("ending", ["undo", "expiry", "claim"])
 @pytest.mark.parametrize("wake_on_demand", [{}, None])
@@ -439,6 +443,7 @@ def test_abandoned_power_test_gives_the_machine_back(cluster):
 TOLERATES_ALL = {"tolerations": [{"operator": "Exists"}]}
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("spec", "cause", "pod_count"),
