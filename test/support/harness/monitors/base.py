@@ -50,6 +50,8 @@ class RunHistory:
         requests: The write requests of all managers.
         targets: The target sizes that the provider returned.
         on_battery: When the UPS changed its report, and whether it then reported that it is on battery.
+        hidden: Each (machine, start, end) in which a person had unplugged or was rebooting a machine. From the network,
+            such a machine cannot be told from one that is off.
         logs: Log lines of the managers.
         fault_at: When the fault was injected, or None.
         ended_at: When the scenario finished, or None if it did not.
@@ -64,6 +66,7 @@ class RunHistory:
     requests: Sequence[WriteRequest] = ()
     targets: Sequence[TargetRead] = ()
     on_battery: Sequence[tuple[datetime, bool]] = ()
+    hidden: Sequence[tuple[str, datetime, datetime]] = ()
     logs: Sequence[str] = ()
     fault_at: datetime | None = None
     ended_at: datetime | None = None
@@ -134,6 +137,10 @@ class ReplayState:
     def claims(self, slot: str) -> list[JsonObject]:
         """Return the claims for a slot."""
         return [claim for claim in self.all("claim") if claim["spec"]["slotRef"]["name"] == slot]
+
+    def is_hidden(self, machine: str, at: datetime) -> bool:
+        """Return whether a person has made the machine look as if it were off."""
+        return any(name == machine and start <= at <= end for name, start, end in self.history.hidden)
 
     def is_on(self, machine: str) -> bool:
         """Return whether the machine is actually powered."""

@@ -94,7 +94,7 @@ class CompletedWhenOff(Monitor):
         is_exempt = handed_over or ended_by_reclaim(claim) or power_unknown or is_abandoned(slot_body, claim)
         if is_exempt or _stays_on_for_person(slot, state):
             return
-        if slot in self._restarted_manually and node_ready(slot, state) != "True":
+        if (slot in self._restarted_manually or state.is_hidden(slot, entry.at)) and node_ready(slot, state) != "True":
             return
         node_missing = slot_body is not None and ("node", slot_body["spec"]["kubernetesNodeName"]) not in state.objects
         down = state.power.get(slot) != "up"

@@ -128,7 +128,7 @@ class BoundedCommands(Monitor):
             # A Job that was stopped before it ran is created again with the same name, and counts once.
             shutdowns = self._shutdowns.setdefault(job_slot(job), {})
             shutdowns.pop(job["metadata"]["name"], None)
-            recent = [at for at in shutdowns.values() if at > entry.at - window]
+            recent = [at for name, at in shutdowns.items() if at > entry.at - window and not sent_nothing(name, state)]
             shutdowns[job["metadata"]["name"]] = entry.at
             in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.flapping_pause)
             if len(recent) >= settings.flapping_limit and in_pause:
@@ -152,6 +152,12 @@ class BoundedCommands(Monitor):
             on = [machine for machine in members if state.is_on(machine) and machine in commanded_on]
             if max_size is not None and len(on) > max_size:
                 yield f"{len(on)} machines of group {name} are on, its maxSize is {max_size}"
+
+
+def sent_nothing(job_name: str, state: ReplayState) -> bool:
+    """Return whether a Job has failed before any command reached its machine. That is not a power cycle."""
+    has_failed = conditions(state.known_jobs[job_name]).get("Failed") == "True"
+    return has_failed and all(command.sender != job_name for command in state.commands)
 
 
 class NoJobsWhileReclaimed(Monitor):

@@ -10,6 +10,7 @@ from harness.monitors.base import (
     annotations,
     is_committed,
     is_deleting,
+    owner_uid,
     phase,
     reclaims,
     release_reason,
@@ -17,9 +18,11 @@ from harness.monitors.base import (
 )
 from harness.monitors.decisions import needs_eviction
 from harness.monitors.ground_truth import GroundTruthMonitor, group_of, is_by_operator, is_shed, node_of
+from harness.monitors.power import sent_nothing
 from harness.record import ObjectChange
 from homelab_api import names
 from homelab_api.v2alpha1 import Maintenance
+from homelab_autoscaler.slot.power_test import PowerTest
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -62,7 +65,11 @@ class IdleReleaseSparesNeededPods(GroundTruthMonitor):
 
 
 class WakesOnlyForPod(Monitor):
-    """Wake on demand claims a machine only for a pod that runs on it, or for a pending pod that may use it."""
+    """Wake on demand claims a machine only for a pod that runs on it, or for a pending pod that may use it.
+
+    It also cancels an idle release whose shutdown the running machine has refused. A power test restores the claim
+    that it has released.
+    """
 
     guarantee = "W2"
 
@@ -70,13 +77,29 @@ class WakesOnlyForPod(Monitor):
         if not _creates_claim(entry, "WakeOnDemand"):
             return
         slot = entry.after["spec"]["slotRef"]["name"]
+        if "WakeOnDemand" in annotations(state.objects["slot", slot]).get(PowerTest.annotation, ""):
+            return
         spec, node_name = group_of(slot, state)["spec"], state.objects["slot", slot]["spec"]["kubernetesNodeName"]
         wakes_for = spec["wakeOnDemand"].get("pods", "All") if "wakeOnDemand" in spec else None
         hostnames = {"All": {node_name, None}, "Pinned": {node_name}, None: set()}[wakes_for]
         pending = (pod for pod in state.all("pod") if not pod["spec"].get("nodeName"))
         pods = [*_pods_on(slot, state), *(pod for pod in pending if _pinned_to(pod) in hostnames)]
-        if not spec.get("minSize") and not any(map(_is_running_workload, pods)):
+        if (
+            not spec.get("minSize")
+            and not _has_refused_idle_release(slot, state)
+            and not any(map(_is_running_workload, pods))
+        ):
             yield f"claim {entry.name} was created although no pod needs machine {slot}"
+
+
+def _has_refused_idle_release(slot: str, state: ReplayState) -> bool:
+    idle = {
+        claim["metadata"]["uid"]
+        for claim in state.claims(slot)
+        if annotations(claim).get(names.ANNOTATION_END_REASON) == "Idle"
+    }
+    jobs = (name for name, job in state.known_jobs.items() if owner_uid(job) in idle)
+    return state.is_on(slot) and any(sent_nothing(name, state) for name in jobs)
 
 
 class MaintenanceTakesTurns(Monitor):

@@ -6,12 +6,14 @@ import contextlib
 import logging
 import random
 import uuid
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 from unittest import mock
 
 import structlog
 from harness import monitors
+from harness.record import ObjectChange, RecordEntry
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
@@ -19,7 +21,9 @@ from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
+from kube_sandbox.apimachinery import objects
 from virtual.combinations.homelab import FEATURES, Homelab
+from virtual.combinations.household.scenario import HouseholdScenario
 from virtual.combinations.opt_in import HOSTNAME, OPT_IN_FEATURES, OptInHomelab
 from virtual.combinations.timeline import format_timeline
 from virtual.operator import OperatorKilled
@@ -64,10 +68,12 @@ class SeedResult:
     Attributes:
         violations: One line per violation, starting with the ID of the guarantee.
         timeline: What the users, the operator and the machines did, with the violations.
+        counts: How often each thing happened that a campaign has to cover.
     """
 
     violations: list[str]
     timeline: str
+    counts: Counter[str] = field(default_factory=Counter)
 
     @property
     def guarantees(self) -> set[str]:
@@ -78,22 +84,54 @@ class SeedResult:
 def run_seed(seed: int, *, opt_in: bool = False, keep_off: bool = False) -> SeedResult:
     """Run a seed, with `OPT_IN_FEATURES` and keep-offs if they are set. The same seed and code give the same result."""
     scenario_type, homelab_type = (_OptInScenario, OptInHomelab) if opt_in else (_Scenario, Homelab)
-    failures = []
+    with _recorded_cluster(seed) as cluster:
+        scenario = scenario_type(homelab_type(cluster, random.Random(f"homelab {seed}")), random.Random(seed))
+        failures = _play(cluster, lambda: scenario.play(keep_off=keep_off), scenario.wind_down)
+        return _check(scenario.homelab, failures)
+
+
+def run_household(seed: int) -> SeedResult:
+    """Run a seed of the simulated household."""
+    with _recorded_cluster(seed) as cluster:
+        scenario = HouseholdScenario(cluster, seed)
+        failures = _play(cluster, scenario.play)
+        result = _check(scenario.household, [*scenario.violations, *failures], hidden=scenario.household.hidden)
+    replay = f"To replay: PYTHONPATH=test/support .venv/bin/python -m virtual.combinations --household {seed}"
+    return SeedResult(result.violations, f"{result.timeline}\n{replay}", scenario.household.counts)
+
+
+@contextlib.contextmanager
+def _recorded_cluster(seed: int) -> Iterator[FaultyCluster]:
     with FaultyCluster(None, 0, armed=False) as cluster, _reproducible(seed):
         cluster.settings = cluster.settings.model_copy(update=_SETTINGS)
         cluster.start_recording()
-        scenario = scenario_type(homelab_type(cluster, random.Random(f"homelab {seed}")), random.Random(seed))
-        try:
-            scenario.play(keep_off=keep_off)
-            scenario.wind_down()
-        except AssertionError as error:
-            failures.append((cluster.time.now(), f"stuck: {error}"))
-            if cluster.operator is not None:
-                cluster.operator.bugs.clear()
-        history = cluster.history(ended_at=None if failures else cluster.time.now())
+        yield cluster
+
+
+def _play(cluster: FaultyCluster, *steps: Callable[[], None]) -> list[tuple[datetime, str]]:
+    """Run the steps, and return the failure that stopped them, if any."""
+    try:
+        for step in steps:
+            step()
+    except AssertionError as error:
+        if cluster.operator is not None:
+            cluster.operator.bugs.clear()
+        return [(cluster.time.now(), f"stuck: {error}")]
+    return []
+
+
+def _check(homelab: Homelab, failures: list[tuple[datetime, str]], **details: object) -> SeedResult:
+    history = homelab.cluster.history(ended_at=None if failures else homelab.cluster.time.now(), **details)
+    history.entries = [entry for entry in history.entries if not _is_workload_job(entry)]
     checked = [monitor for monitor in monitors.MONITORS if monitor not in _TIME_LIMITS]
     violations = [*monitors.replay(history, checked), *failures]
-    return SeedResult([line for _, line in violations], format_timeline(history, scenario.homelab.log, violations))
+    return SeedResult([line for _, line in violations], format_timeline(history, homelab.log, violations))
+
+
+def _is_workload_job(entry: RecordEntry) -> bool:
+    """The monitors take every Job for one of the operator's."""
+    is_job = isinstance(entry, ObjectChange) and entry.kind == "job"
+    return is_job and "app" in objects.labels((entry.after or entry.before)["spec"]["template"])
 
 
 @contextlib.contextmanager
@@ -106,6 +144,7 @@ def _reproducible(seed: int) -> Iterator[None]:
         with (
             mock.patch("uuid.uuid4", side_effect=lambda: uuid.UUID(int=rng.getrandbits(128), version=4)),
             mock.patch("secrets.choice", rng.choice),
+            mock.patch("secrets.token_hex", lambda size: rng.randbytes(size).hex()),
         ):
             yield
     finally:

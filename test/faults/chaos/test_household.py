@@ -1,0 +1,66 @@
+"""A simulated person uses the pools of the examples. See docs/contributing/testing.md for more seeds."""
+
+import random
+
+import pytest
+from virtual.combinations.household.computer import Fault
+from virtual.combinations.household.network import Network
+from virtual.combinations.household.person import EXAMPLES, Household
+from virtual.combinations.run import run_household
+from virtual.runner import FaultyCluster
+
+from homelab_api.core import CoreNode
+from homelab_autoscaler.claim import takeover
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [27, 65])
+def test_household_keeps_every_rule(seed):
+    result = run_household(seed)
+    assert not result.violations, result.timeline
+
+
+@pytest.mark.exhaustive
+def test_same_seed_gives_same_timeline():
+    assert run_household(10).timeline == run_household(10).timeline
+
+
+@pytest.fixture
+def household():
+    with FaultyCluster(None, 0, armed=False) as cluster:
+        household = Household(cluster, random.Random(0))
+        with Network(household).installed():
+            household.apply_example(next(file for file in EXAMPLES if file.parent.name == "backup"))
+            yield household
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("deploy", "rules"), [(Household.deploy, {"rule 2"}), (Household.deploy_with_pdb, {"rule 1", "rule 3"})]
+)
+def test_judge_detects_an_operator_that_never_takes_a_machine_back(household, monkeypatch, deploy, rules):
+    monkeypatch.setattr(takeover.Takeover, "taker", lambda *_: takeover.NOBODY)
+    (computer,), (judge,) = household.machines, household.judges.values()
+    for action in (deploy, Household.unclaim):
+        assert household.act(action, computer)
+        household.run(300)
+    judge.check_end()
+    assert judge.violations.keys() == rules
+
+
+@pytest.mark.exhaustive
+def test_judge_detects_a_pod_that_arrives_before_a_late_power_off(household):
+    cluster, (computer,), (judge,) = household.cluster, household.machines, household.judges.values()
+    computer.fault = Fault.LATE
+    for action in (Household.unclaim, Household.deploy):
+        assert household.act(action, computer)
+        household.run(200)
+    assert not judge.violations
+    cluster.kill_operator()
+    uncordon = MergePatch({"spec": {"unschedulable": None, "taints": None}})
+    cluster.client.patch(CoreNode, f"node-{computer.name}", None, uncordon)
+    household.run(20)
+    assert judge.violations.keys() == {"rule 0"}

@@ -1,0 +1,113 @@
+"""The ground truth about one machine: its real state, and what the person has asked for."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any
+
+from homelab_simulation.machines.spec import Power
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+    from homelab_simulation.machines.machine import Machine
+
+
+class Fault(StrEnum):
+    """A problem with power control that lasts until it is repaired."""
+
+    LOGIN = "a wrong host key or password"
+    CONNECTION = "no connection"
+    LOST = "a shutdown has no result and no effect"
+    LATE = "a shutdown has no result and takes effect minutes later"
+
+
+@dataclass
+class Computer:
+    """One machine. Times are seconds on the cluster's clock.
+
+    Attributes:
+        pool: The spec of its Group.
+        slot: The spec of its slot.
+        inhibited_until: A long command holds a systemd inhibitor until then.
+        drivers: When each running driver started, by its action, such as "off".
+        kill_startup: Its next startup Job is killed after it has sent its command.
+        has_power_off: The machine has accepted a driver's power-off in this boot.
+        unproven_at: When the last shutdown Job ended that sent a command and left its effect open.
+        appeared_at: When the person last made it appear, by a boot or with its cable. None after a driver's boot.
+        with_owner: It has an owner, who made it appear and has not returned it.
+        has_claimed: The person has run `claim` since the last `unclaim`.
+        ordered_off: The person has asked for a power-off that no pod may stop, and it has not happened yet.
+        window: The start and the end of the only time in which its schedule allows it to be on.
+        adopted: It was running when its slot was created, and the person has not released it.
+        untested: It waits for its first power test.
+        workloads: The API path of each Job and Deployment that was created for it, by name.
+    """
+
+    machine: Machine
+    pool: JsonObject
+    slot: JsonObject
+    plugged_in: bool = True
+    logged_in: bool = False
+    inhibited_until: float = 0
+    fault: Fault | None = None
+    drivers: dict[str, float] = field(default_factory=dict)
+    kill_startup: bool = False
+    has_power_off: bool = False
+    unproven_at: float | None = None
+    appeared_at: float | None = None
+    with_owner: bool = False
+    reclaimed: bool = False
+    claimed_until: float = 0
+    has_claimed: bool = False
+    is_retrying_claim: bool = False
+    kept_off_until: float = 0
+    ordered_off: bool = False
+    under_test: bool = False
+    window: tuple[float, float] | None = None
+    adopted: bool = True
+    untested: bool = False
+    workloads: dict[str, str] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.machine.on_change(self._on_power_change)
+
+    @property
+    def name(self) -> str:
+        return self.machine.name
+
+    @property
+    def is_up(self) -> bool:
+        return self.machine.power is Power.UP
+
+    @property
+    def is_reachable(self) -> bool:
+        return self.is_up and self.plugged_in
+
+    def command(self, command: str, sender: str, **behaviour: Any) -> None:
+        """Start a boot or a shutdown. `behaviour` applies only to this one."""
+        self._set_behaviour(behaviour)
+        self.machine.command(command, sender)
+
+    def reboot(self, seconds: float) -> None:
+        self._set_behaviour({"boot_seconds": seconds})
+        self._end_sessions()
+        self.machine.reboot()
+
+    def set_cable(self, *, plugged_in: bool) -> None:
+        self.plugged_in = plugged_in
+        self.machine.set_behaviour(self.machine.behaviour.with_changes({"kubelet_hung": not plugged_in}))
+
+    def _set_behaviour(self, changes: JsonObject) -> None:
+        usual = self.machine.spec.behaviour
+        self.machine.set_behaviour(usual.with_changes(changes | {"kubelet_hung": not self.plugged_in}))
+
+    def _on_power_change(self, machine: Machine) -> None:
+        if machine.power in {Power.OFF, Power.BOOTING}:
+            self.ordered_off &= not self.has_power_off
+            self.has_power_off = False
+        if machine.power is Power.STOPPING and not machine.behaviour.suspends:
+            self._end_sessions()
+
+    def _end_sessions(self) -> None:
+        self.logged_in, self.inhibited_until = False, 0

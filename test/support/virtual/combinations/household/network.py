@@ -1,0 +1,168 @@
+"""Connects the real SSH, Wake-on-LAN and IPMI drivers to the simulated machines. Only their transports are replaced.
+
+The replacements run in the driver's thread while the event loop waits. See `virtual.drivers`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from functools import partial
+from ipaddress import IPv4Interface
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, Final
+from unittest import mock
+
+import asyncssh
+from harness.record import PowerCommand
+
+from homelab_autoscaler.power.driver import ConnectError, CredentialsError
+from homelab_autoscaler.power.drivers import ipmi, wake_on_lan
+from homelab_autoscaler.power.run import execute_request
+from homelab_autoscaler.power.transport.network import NetworkInterface
+from homelab_simulation.machines.spec import Power
+from virtual import drivers
+from virtual.combinations.household.computer import Fault
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_autoscaler.power.driver import DriverContext
+    from homelab_autoscaler.power.request import PowerRequest
+    from virtual.combinations.household.person import Household
+
+_INTERFACE: Final = NetworkInterface(2, "eth0", "", flags=0x1043, addresses=(IPv4Interface("192.0.2.2/24"),))
+_DENIAL: Final = b"Call to PowerOff failed: Access denied"
+_INHIBITORS: Final = b'{"type":"a(ssssuu)","data":[[["shutdown","APT","APT is installing","block",0,812]]]}'
+_IPMI_POWER_UP: Final = 1
+_LATE_SECONDS: Final = 480
+"""Longer than a shutdown Job waits."""
+
+
+class Network(threading.local):
+    """What one driver can reach. Each driver's thread has its own attributes."""
+
+    def __init__(self, household: Household) -> None:
+        self._household = household
+        self._cluster = household.cluster
+        self._sent = False
+        self._unused_packet: PowerCommand | None = None
+
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        with (
+            mock.patch.object(drivers, "execute_request", self._run_driver),
+            mock.patch("socket.create_connection", self._connect),
+            mock.patch.multiple(asyncssh, connect=self._log_in, import_private_key=mock.Mock()),
+            mock.patch.multiple(wake_on_lan, list_interfaces=lambda: [_INTERFACE], lookup_mac=self._lookup_mac),
+            mock.patch.object(wake_on_lan.WakeOnLanDriver, "_send", self._send_packet),
+            mock.patch.object(ipmi, "_user", str.encode),
+            mock.patch.object(ipmi.IpmiDriver, "_send", self._send_ipmi),
+        ):
+            yield
+
+    def _run_driver(self, request: PowerRequest, context: DriverContext) -> Any:
+        self._clock, self._job, action = context.clock, context.job_name, request.action.value
+        self._clock.request("wait", 0)  # Until its first call, the thread runs at the same time as the event loop.
+        self._computer = computer = next(each for each in self._household.machines if self._job.startswith(each.name))
+        computer.drivers[action] = self._cluster.seconds
+        try:
+            code, text = execute_request(request, context)
+        except _JobKilled:
+            code, text = drivers.SIGKILL_EXIT_CODE, "killed"
+        computer.drivers.pop(action, None)
+        if action == "off" and self._sent and (code or computer.machine.is_on):
+            computer.unproven_at = self._cluster.seconds
+        if self._unused_packet is not None:
+            self._cluster.record.add(self._unused_packet)
+        if code:
+            self._household.note(f"    job {self._job} exits with code {code:d}: {text[:70]}")
+        return code, text
+
+    def _answers(self) -> bool:
+        return self._computer.plugged_in and self._computer.machine.power in {Power.UP, Power.STOPPING}
+
+    def _connect(self, address: tuple[str, int], timeout: float) -> Any:
+        if not self._answers() or (self._computer.fault is Fault.CONNECTION and address[1] == 22):
+            self._clock.request("wait", timeout)
+            raise TimeoutError
+        if not self._computer.is_up:
+            raise ConnectionRefusedError
+        return SimpleNamespace(close=lambda: None, getpeername=lambda: address)
+
+    def _lookup_mac(self, *_: object) -> str | None:
+        self._clock.wait(1)
+        return self._computer.slot["power"]["startup"]["wakeOnLan"]["mac"] if self._answers() else None
+
+    async def _log_in(self, *_: object, **__: object) -> Any:
+        if self._computer.fault is Fault.LOGIN:
+            raise asyncssh.HostKeyNotVerifiable("the host key is not trusted")
+        return SimpleNamespace(
+            is_closed=lambda: not self._computer.is_reachable, abort=lambda: None, create_session=self._run_command
+        )
+
+    async def _run_command(self, create_session: Any, *_: object, **__: object) -> Any:
+        session = create_session()
+        if self._is_inhibited():
+            self._household.counts["refusals"] += 1
+            session.data_received(_INHIBITORS, None)
+            session.data_received(_DENIAL, asyncssh.EXTENDED_DATA_STDERR)
+            status = 1
+        else:
+            self._power_off()
+            status = None if self._computer.fault else 0
+        return mock.Mock(wait_closed=mock.AsyncMock(), get_exit_status=lambda: status), session
+
+    def _send_packet(self, _route: object) -> None:
+        """Record one packet of each Job, because the monitors allow each Job one command."""
+        computer = self._computer
+        if computer.plugged_in and not computer.machine.is_on:
+            self._power_on()
+        elif not self._sent:
+            result = "unchanged" if computer.plugged_in else "ignored"
+            self._unused_packet = PowerCommand(self._cluster.time.now(), computer.name, "on", self._job, result)
+            self._sent = True
+
+    def _send_ipmi(self, _command: int, data: list[int]) -> dict[str, Any]:
+        """Act as a BMC that has its own network cable."""
+        computer = self._computer
+        if computer.fault is Fault.LOGIN:
+            raise CredentialsError("the BMC rejected the login")
+        if computer.fault is Fault.CONNECTION:
+            raise ConnectError("the BMC does not respond")
+        if data == [_IPMI_POWER_UP]:
+            self._power_on()
+        elif data:
+            self._power_off()
+        return {"data": [int(computer.machine.is_on)]}
+
+    def _is_inhibited(self) -> bool:
+        return self._cluster.seconds < self._computer.inhibited_until
+
+    def _power_on(self) -> None:
+        computer = self._computer
+        self._sent, self._unused_packet = True, None
+        computer.appeared_at, computer.unproven_at = None, None
+        computer.with_owner = computer.ordered_off = False
+        self._clock.request("call", partial(computer.command, "on", self._job, firmware_delay=0))
+        if computer.kill_startup:
+            computer.kill_startup = False
+            self._household.counts["killed startup Jobs"] += 1
+            raise _JobKilled
+
+    def _power_off(self) -> None:
+        computer = self._computer
+        self._sent = True
+        if computer.has_power_off or not computer.is_up:
+            return
+        if computer.fault is Fault.LOST or self._is_inhibited():
+            behaviour = {"power_off": "lie"}
+        else:
+            computer.has_power_off = True
+            self._household.judges[computer.name].on_power_off()
+            behaviour = {"firmware_delay": _LATE_SECONDS} if computer.fault is Fault.LATE else {}
+        self._clock.request("call", partial(computer.command, "off", self._job, **behaviour))
+
+
+class _JobKilled(BaseException):
+    """Simulates SIGKILL. It is a BaseException so that the driver does not catch it."""

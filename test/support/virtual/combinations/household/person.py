@@ -1,0 +1,424 @@
+"""The pools of one example, and everything that the person does to them."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+from collections import Counter
+from dataclasses import replace
+from datetime import datetime, timedelta
+from pathlib import Path
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, Final
+from unittest import mock
+
+import yaml
+from typer.testing import CliRunner
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.commands import claim, reclaim
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.power_test import PowerCycleRunner
+from homelab_autoscaler.slot.pod_policy import PodPolicy
+from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_simulation.machines.machine import MANUAL_SENDER
+from kube_sandbox.apimachinery import resources
+from kube_sandbox.controllers.replicas import DEPLOYMENTS
+from kube_sandbox.kubelet.runtime import RUN_SECONDS
+from virtual.cluster import NAMESPACE, run_sync
+from virtual.combinations.homelab import Homelab
+from virtual.combinations.household.computer import Computer, Fault
+from virtual.combinations.household.judge import TOLERATE_ALL, Judge
+from virtual.combinations.opt_in import HOSTNAME
+from virtual.ups import BATTERY, MAINS
+
+if TYPE_CHECKING:
+    import random
+    from collections.abc import Callable
+
+    from homelab_api.meta import JsonObject
+    from virtual.runner import FaultyCluster
+
+EXAMPLES: Final = sorted((Path(__file__).parents[5] / "examples").glob("*/pool.yaml"))
+STEP_SECONDS: Final = 5
+_APPS: Final = {
+    "claim": claim.app,
+    "unclaim": claim.unclaim_app,
+    "keep-off": claim.keep_off_app,
+    "reclaim": reclaim.app,
+    "return": reclaim.return_app,
+}
+
+
+class _Cancelled(BaseException):
+    """Ctrl-C. A real KeyboardInterrupt still stops the test."""
+
+
+class Household(Homelab):
+    """Each action returns a description for the timeline, or "" if it is not possible now.
+
+    Attributes:
+        mains_since: When the last power cut ended. It is infinite during one.
+        hidden: See `RunHistory`.
+    """
+
+    machines: list[Computer]
+
+    def __init__(self, cluster: FaultyCluster, rng: random.Random) -> None:
+        super().__init__(cluster, rng)
+        self.counts: Counter[str] = Counter()
+        self.judges: dict[str, Judge] = {}
+        self.mains_since = -math.inf
+        self.hidden: list[tuple[str, datetime, datetime]] = []
+        self._unplugged_at: dict[str, datetime] = {}
+        self._last_command = ""
+
+    def apply_example(self, file: Path) -> None:
+        """Create the example's pools and machines, and start the operator."""
+        cluster, rng = self.cluster, self._rng
+        cluster.assembly = replace(cluster.assembly, pod_policy=PodPolicy(allow_wake_on_lan=True))
+        cluster.create_namespace(names.AGENT_NAMESPACE)
+        bodies = list(yaml.safe_load_all(file.read_text()))
+        variation = rng.choice(({}, {"manualPowerOn": None}, {"nodeObjects": "Keep"}))
+        self.note(f"example: {file.parent.name} {variation or ''}")
+        pools = {body["metadata"]["name"]: body["spec"] | variation for body in bodies if body["kind"] == "Group"}
+        for name, spec in pools.items():
+            cluster.apply_group(name, **spec)
+        for body in bodies:
+            if body["kind"] == "Node":
+                self._add_computer(body, pools)
+        cluster.start()
+        self.run(30)
+
+    def _add_computer(self, slot: JsonObject, pools: dict[str, JsonObject]) -> None:
+        cluster, rng, metadata = self.cluster, self._rng, slot["metadata"]
+        name, group = metadata["name"], metadata["labels"][names.LABEL_GROUP]
+        behaviour = {
+            "boot_seconds": rng.choice((10, 30, 60)),
+            "stop_seconds": rng.choice((5, 20, 90)),
+            "announce_shutdown": rng.random() < 0.3,
+        }
+        cluster.add_machine(name, on=True, group=group, create_slot=False, **behaviour)
+        cluster.change_node_spec(name, address=f"192.0.2.{100 + len(self.machines)}")
+        computer = Computer(cluster.simulated_machine(name), pools[group], slot["spec"], untested=rng.random() < 0.2)
+        self._mark_appeared(computer)
+        self.machines.append(computer)
+        self.judges[name] = Judge(self, computer)
+        self.note(f"machine {name}: untested={computer.untested}, {behaviour}")
+        cluster.until("the machine has joined", lambda: self.takes_pods(name), step=10)
+        metadata["namespace"], slot["spec"]["kubernetesNodeName"] = NAMESPACE, f"node-{name}"
+        if computer.untested:  # As `init` creates it.
+            metadata["annotations"] = PowerTest(cluster.time.now(), untested=True).to_annotation()
+        cluster.client.create_json(Node, slot, NAMESPACE)
+
+    def run(self, seconds: float) -> None:
+        """Advance time while the judges check the machines. A crashed operator is restarted."""
+        end = self.cluster.seconds + seconds
+        while (left := end - self.cluster.seconds) > 0.001:
+            for judge in self.judges.values():
+                judge.sample()
+            self.cluster.run(min(left, STEP_SECONDS))
+            if self.cluster.is_operator_dead():
+                self.cluster.restart()
+
+    def act(self, action: Callable[[Household, Computer], str], computer: Computer) -> bool:
+        """Perform an action, and return whether it was possible."""
+        self.judges[computer.name].sample()  # A request may have expired since the last sample.
+        if description := action(self, computer):
+            self.note(f"{computer.name}: {description}")
+            self.counts[action.__name__] += 1
+            self.judges[computer.name].evictions.clear()
+        return bool(description)
+
+    # At the machine
+
+    def press_button(self, computer: Computer) -> str:
+        if computer.machine.is_on:
+            return ""
+        self._mark_appeared(computer)
+        self.cluster.call_in_loop(lambda: computer.command("on", MANUAL_SENDER, firmware_delay=0))
+        return "the person powers it on"
+
+    def shut_down(self, computer: Computer) -> str:
+        return self._stop(computer, "the person shuts it down")
+
+    def suspend(self, computer: Computer) -> str:
+        return self._stop(computer, "the person suspends it", suspends=True, stop_seconds=1)
+
+    def _stop(self, computer: Computer, description: str, **behaviour: Any) -> str:
+        if not computer.is_up or computer.has_power_off:
+            return ""
+        self.cluster.call_in_loop(lambda: computer.command("off", MANUAL_SENDER, firmware_delay=0, **behaviour))
+        return description
+
+    def reboot(self, computer: Computer) -> str:
+        if not computer.is_up or computer.has_power_off:
+            return ""
+        seconds = self._rng.choice((20, 60, 60, 1200))
+        self._mark_appeared(computer, after=seconds)
+        now = self.cluster.time.now()
+        self.hidden.append((computer.name, now, now + timedelta(seconds=seconds)))
+        self.cluster.call_in_loop(lambda: computer.reboot(seconds))
+        return f"the person reboots it, which takes {seconds} s"
+
+    def _mark_appeared(self, computer: Computer, after: float = 0) -> None:
+        computer.appeared_at = self.cluster.seconds + after
+        computer.with_owner = "killIfCommands" in computer.slot
+
+    def log_in(self, computer: Computer) -> str:
+        if computer.logged_in or not computer.is_up:
+            return ""
+        computer.logged_in = True
+        return "the person logs in"
+
+    def log_out(self, computer: Computer) -> str:
+        if not computer.logged_in or not computer.is_up:
+            return ""
+        computer.logged_in = False
+        return "the person logs out"
+
+    def start_long_command(self, computer: Computer) -> str:
+        if not computer.is_up or computer.has_power_off:
+            return ""
+        seconds = self._rng.choice((200, 900, 2400))
+        computer.inhibited_until = self.cluster.seconds + seconds
+        return f"a command holds an inhibitor for {seconds} s"
+
+    def stop_long_command(self, computer: Computer) -> str:
+        if computer.inhibited_until <= self.cluster.seconds:
+            return ""
+        computer.inhibited_until = 0
+        return "the command with the inhibitor is stopped"
+
+    def unplug(self, computer: Computer) -> str:
+        if not computer.plugged_in:
+            return ""
+        self.cluster.call_in_loop(lambda: computer.set_cable(plugged_in=False))
+        self._unplugged_at[computer.name] = self.cluster.time.now()
+        return "its network is unplugged"
+
+    def plug_in(self, computer: Computer) -> str:
+        if computer.plugged_in:
+            return ""
+        if computer.machine.is_on:  # From the cluster, this looks like the end of a suspend.
+            self._mark_appeared(computer)
+        self.cluster.call_in_loop(lambda: computer.set_cable(plugged_in=True))
+        self.hidden.append((computer.name, self._unplugged_at[computer.name], self.cluster.time.now()))
+        return "its network is plugged in"
+
+    # With the CLI
+
+    def claim(self, computer: Computer) -> str:
+        """Claim the machine. If that is rejected although the machine runs, keep trying for a while."""
+        seconds, judge = self._rng.choice((math.inf, math.inf, 240, 900)), self.judges[computer.name]
+        for _ in range(5):
+            until = self.cluster.seconds + seconds
+            if self._cli("claim", computer, *_for(seconds)):
+                computer.claimed_until, computer.kept_off_until, computer.ordered_off = until, 0, False
+                computer.has_claimed = True
+                return self._last_command
+            if not computer.is_reachable or judge.accepts_pods or judge.is_forbidden():
+                break
+            self.note(f"{computer.name}: {self._last_command}")
+            computer.is_retrying_claim = True
+            self.run(35)
+            computer.is_retrying_claim = False
+        return self._last_command
+
+    def unclaim(self, computer: Computer, *flags: str) -> str:
+        computer.claimed_until = 0
+        if not self._cli("unclaim", computer, *flags):
+            return ""
+        computer.adopted = computer.untested = computer.has_claimed = False
+        computer.ordered_off |= bool(flags)
+        return self._last_command
+
+    def force_unclaim(self, computer: Computer) -> str:
+        return self.unclaim(computer, "--force")
+
+    def keep_off(self, computer: Computer) -> str:
+        seconds = self._rng.choice((math.inf, math.inf, 60, 400))
+        assert self._cli("keep-off", computer, *_for(seconds))
+        computer.kept_off_until, computer.claimed_until = self.cluster.seconds + seconds, 0
+        return self._last_command
+
+    def undo_keep_off(self, computer: Computer) -> str:
+        if computer.kept_off_until <= self.cluster.seconds:
+            return ""
+        assert self._cli("keep-off", computer, "--undo")
+        computer.kept_off_until = 0
+        return self._last_command
+
+    def reclaim(self, computer: Computer) -> str:
+        if not computer.is_up or not self._cli("reclaim", computer):
+            return ""
+        computer.reclaimed, computer.claimed_until = True, 0
+        return self._last_command
+
+    def return_machine(self, computer: Computer) -> str:
+        if not (computer.reclaimed or computer.with_owner) or not self._cli("return", computer):
+            return ""
+        computer.reclaimed = computer.with_owner = False
+        computer.claimed_until = 0
+        return self._last_command
+
+    def power_test(self, computer: Computer) -> str:
+        """Run `power test` while pods and crashes go on. The person cancels it if it takes too long."""
+        cluster = self.cluster
+        cancel_at = cluster.seconds + self._rng.choice((10, 30, 100, 600, 600))
+
+        def sleep(_: float) -> None:
+            if cluster.seconds >= cancel_at:
+                raise _Cancelled
+            if self._rng.random() < 0.02:
+                self.act(self._rng.choice((Household.start_backup, Household.crash_operator_soon)), computer)
+            self.run(STEP_SECONDS)
+
+        def echo(line: str) -> None:
+            if line.startswith(("Draining", "Powering on")):
+                self.note(f"{computer.name}: power test: {line}")
+                computer.under_test = True
+                computer.ordered_off |= line.startswith("Draining")
+
+        runner = PowerCycleRunner(
+            cluster.client, self._clock(sleep), cluster.settings, cluster.slot(computer.name), echo
+        )
+        try:
+            runner.run(confirmed=True)
+        except CommandError as error:
+            return f"the power test fails: {str(error)[:100]}" if computer.under_test else ""
+        except _Cancelled:
+            self.counts["cancelled power tests"] += 1
+            return "the power test is cancelled"
+        finally:
+            computer.under_test = False
+        computer.untested = False
+        return "the power test passes"
+
+    def _cli(self, command: str, computer: Computer, *flags: str) -> bool:
+        """Run a command, and return whether it was accepted. Sometimes add `--wait`, and cancel the wait."""
+        if (command == "unclaim" or "--for" in flags) and self._rng.random() < 0.25:
+            flags = (*flags, "--wait")
+        connection = Cluster(self.cluster.client, self._clock(mock.Mock(side_effect=_Cancelled)), NAMESPACE)
+        module = reclaim if command in {"reclaim", "return"} else claim
+        self._last_command = " ".join(("$", command, *flags))
+        with mock.patch.object(module, "open_cluster", return_value=contextlib.nullcontext(connection)):
+            try:
+                CliRunner().invoke(_APPS[command], [computer.name, *flags], catch_exceptions=False)
+            except _Cancelled:
+                self.counts["cancelled waits"] += 1
+            except (ActionError, CommandError) as error:
+                self._last_command += f": {str(error)[:150]}"
+                return str(error).startswith(f"{computer.name} is not ")  # Only the wait failed.
+        return True
+
+    def _clock(self, sleep: Callable[[float], None]) -> Any:
+        return SimpleNamespace(now=self.cluster.clock.now, monotonic=self.cluster.clock.monotonic, sleep=sleep)
+
+    # In the cluster
+
+    def start_backup(self, computer: Computer) -> str:
+        seconds = self._rng.choice((30, 300, 900))
+        name, template = self._pod_template("backup", computer, restartPolicy="Never")
+        template["metadata"]["annotations"] = {RUN_SECONDS: str(seconds)}
+        self._create_workload(computer, resources.JOBS, name, {"template": template, "backoffLimit": 20})
+        return f"Job {name} needs it for {seconds} s"
+
+    def deploy(self, computer: Computer) -> str:
+        return self._deploy("web", computer)
+
+    def deploy_with_pdb(self, computer: Computer) -> str:
+        if not self._pdb_exists:
+            self._pdb_exists = True
+            self.cluster.create_pdb("database", {"kind": "database"})
+        return f"{self._deploy('database', computer)}, with a PodDisruptionBudget"
+
+    def deploy_tolerating_all(self, computer: Computer) -> str:
+        if not self.judges[computer.name].accepts_pods:
+            return ""
+        return f"{self._deploy('tolerant', computer, tolerations=TOLERATE_ALL)}, and tolerates every taint"
+
+    def _deploy(self, kind: str, computer: Computer, **pod: Any) -> str:
+        name, template = self._pod_template(kind, computer, **pod)
+        spec = {"template": template, "selector": {"matchLabels": {"app": name}}}
+        self._create_workload(computer, DEPLOYMENTS, name, spec)
+        return f"Deployment {name} needs it"
+
+    def _pod_template(self, kind: str, computer: Computer, **pod: Any) -> tuple[str, JsonObject]:
+        name = f"{kind}-{next(self._numbers)}"
+        spec = {
+            "containers": [{"name": "c", "image": kind, "resources": {"requests": {"cpu": "100m"}}}],
+            "nodeSelector": {HOSTNAME: f"node-{computer.name}"},
+            "tolerations": computer.pool.get("nodeTaints", []),
+        }
+        return name, {"metadata": {"labels": {"app": name, "kind": kind}}, "spec": spec | pod}
+
+    def _create_workload(self, computer: Computer, resource: Any, name: str, spec: JsonObject) -> None:
+        computer.workloads[name] = resources.path(resource, NAMESPACE, name)
+        body = {"metadata": {"name": name}, "spec": spec}
+        run_sync(self.cluster.plane.server.local().create(resources.path(resource, NAMESPACE), body))
+
+    def delete_workloads(self, computer: Computer) -> str:
+        workloads, computer.workloads = computer.workloads, {}
+        for path in workloads.values():
+            run_sync(self.cluster.plane.server.local().delete(path, {"propagationPolicy": "Background"}))
+        return "its workloads are deleted" if workloads else ""
+
+    def create_schedule(self, computer: Computer) -> str:
+        if self.schedule(computer) is not None:
+            return ""
+        now, mode = self.cluster.time.now(), self._rng.choice(("Always", "OnDemand", "OnDemandOutsideWindows"))
+        start = now.replace(second=0, microsecond=0) + timedelta(minutes=self._rng.choice((-1, -1, 3)))
+        end = start + timedelta(minutes=self._rng.choice((5, 15, 40)))
+        windows = [{"from": f"{start:%H:%M}", "to": f"{end:%H:%M}"}]
+        self.cluster.apply_schedule(computer.name, computer.name, schedule={"windows": windows}, mode=mode)
+        if mode != "OnDemandOutsideWindows":
+            computer.window = tuple(self.cluster.seconds + (time - now).total_seconds() for time in (start, end))
+        return f"it gets the window {start:%H:%M}-{end:%H:%M} in mode {mode}"
+
+    def delete_schedule(self, computer: Computer) -> str:
+        computer.window = None
+        return super().delete_schedule(computer)
+
+    # Faults
+
+    def break_driver(self, computer: Computer) -> str:
+        return self._set_fault(computer, Fault.LOGIN, Fault.CONNECTION)
+
+    def lose_shutdown_results(self, computer: Computer) -> str:
+        return self._set_fault(computer, Fault.LOST, Fault.LATE)
+
+    def _set_fault(self, computer: Computer, *faults: Fault) -> str:
+        if computer.fault:
+            return ""
+        computer.fault = self._rng.choice(faults)
+        return f"its power control breaks: {computer.fault}"
+
+    def repair(self, computer: Computer) -> str:
+        fault, computer.fault = computer.fault, None
+        return "its power control is repaired" if fault else ""
+
+    def kill_next_startup(self, computer: Computer) -> str:
+        computer.kill_startup = True
+        return "its next startup Job will be killed"
+
+    def cut_power(self, computer: Computer) -> str:
+        if "ups" not in computer.pool or self.mains_since == math.inf:
+            return ""
+        self.mains_since = math.inf
+        self.cluster.ups.report(BATTERY)
+        return "the UPS is on battery"
+
+    def restore_power(self, _: Computer) -> str:
+        if self.mains_since != math.inf:
+            return ""
+        self.mains_since = self.cluster.seconds
+        self.cluster.ups.report(MAINS)
+        return "the UPS has mains power"
+
+
+def _for(seconds: float) -> tuple[str, ...]:
+    return () if seconds == math.inf else ("--for", f"{seconds}s")

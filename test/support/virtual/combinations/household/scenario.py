@@ -1,0 +1,123 @@
+"""Chooses the person's actions and the pauses between them."""
+
+from __future__ import annotations
+
+import random
+from typing import TYPE_CHECKING, Final
+
+from virtual.combinations.household.network import Network
+from virtual.combinations.household.person import EXAMPLES, STEP_SECONDS, Household
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from virtual.runner import FaultyCluster
+
+_ACTION_COUNT: Final = 22
+_PAUSES: Final = (2, 15, 45, 150, 150, 400, 800)
+_USUAL: Final = {
+    Household.press_button: 6,
+    Household.log_in: 1,
+    Household.claim: 3,
+    Household.unclaim: 3,
+    Household.start_backup: 3,
+    Household.deploy: 1,
+}
+"""The actions of every seed, with their weights."""
+_OCCASIONAL: Final = {
+    Household.shut_down: 2,
+    Household.suspend: 2,
+    Household.reboot: 2,
+    Household.start_long_command: 4,
+    Household.unplug: 1,
+    Household.force_unclaim: 1,
+    Household.keep_off: 3,
+    Household.reclaim: 1,
+    Household.power_test: 2,
+    Household.deploy_with_pdb: 2,
+    Household.deploy_tolerating_all: 2,
+    Household.create_schedule: 1,
+    Household.break_driver: 2,
+    Household.lose_shutdown_results: 2,
+    Household.kill_next_startup: 1,
+    Household.cut_power: 2,
+    Household.crash_operator_soon: 2,
+}
+"""Each seed uses about half of these. Otherwise something would forbid pods most of the time."""
+_UNDO: Final = {
+    Household.log_out: 2,
+    Household.stop_long_command: 1,
+    Household.plug_in: 12,
+    Household.repair: 3,
+    Household.restore_power: 12,
+    Household.delete_workloads: 4,
+    Household.delete_pdb: 1,
+    Household.delete_schedule: 3,
+    Household.undo_keep_off: 12,
+    Household.return_machine: 12,
+}
+_OUTCOMES: Final = ("take-backs", "refusals", "killed startup Jobs", "cancelled waits", "cancelled power tests")
+
+
+class HouseholdScenario:
+    """One seed. Consecutive seeds use the examples in turn."""
+
+    def __init__(self, cluster: FaultyCluster, seed: int) -> None:
+        self.household = Household(cluster, random.Random(f"household {seed}"))
+        actions = [action.__name__ for action in _USUAL | _OCCASIONAL | _UNDO]
+        self.household.counts.update(dict.fromkeys((*actions, *_OUTCOMES), 0))
+        self._cluster = cluster
+        self._example = EXAMPLES[seed % len(EXAMPLES)]
+        self._rng = random.Random(seed)
+
+    @property
+    def violations(self) -> list[tuple[datetime, str]]:
+        return [violation for judge in self.household.judges.values() for violation in judge.violations.values()]
+
+    def play(self) -> None:
+        """Perform the actions and wind down. A violation ends the actions, which keeps the timeline short."""
+        household, rng = self.household, self._rng
+        weights = _USUAL | _UNDO | {action: weight for action, weight in _OCCASIONAL.items() if rng.random() < 0.5}
+        actions = [action for action, weight in weights.items() for _ in range(weight)]
+        with Network(household).installed():
+            household.apply_example(self._example)
+            for _ in range(_ACTION_COUNT):
+                while not household.act(rng.choice(actions), rng.choice(household.machines)):
+                    pass  # Most actions are possible only in some states.
+                self._pause()
+                if self.violations:
+                    break
+            self._wind_down()
+
+    def _pause(self) -> None:
+        """Wait for a random time. Sometimes continue just after a drain or a power Job has begun or ended."""
+        household, rng = self.household, self._rng
+        household.run(rng.randrange(301, 900) / 1000)  # An action must not coincide with a timer.
+        end, before, is_racing = self._cluster.seconds + rng.choice(_PAUSES), self._stages(), rng.random() < 0.4
+        while self._cluster.seconds < end and not self.violations and not (is_racing and self._stages() != before):
+            household.run(STEP_SECONDS)
+
+    def _stages(self) -> list[object]:
+        return [(self.household.judges[each.name].accepts_pods, *each.drivers) for each in self.household.machines]
+
+    def _wind_down(self) -> None:
+        """Undo, return and repair everything, and check the machines an hour after the last action."""
+        household, cluster = self.household, self._cluster
+        household.note("the person undoes everything")
+        for computer in household.machines:
+            if computer.has_claimed:
+                household.act(Household.unclaim, computer)
+        undo = list(_UNDO)
+        # Pods may stay if they are a request for their machine.
+        if self._rng.random() > 0.5 and all(
+            "wakeOnDemand" in each.pool and not each.ordered_off for each in household.machines
+        ):
+            undo = [action for action in undo if action not in {Household.delete_workloads, Household.delete_pdb}]
+        end = cluster.seconds + 3600
+        while cluster.seconds < end:
+            # An owner can return a machine only after its claim has ended and it has been reclaimed.
+            if sum(household.act(action, computer) for computer in household.machines for action in undo):
+                end = cluster.seconds + 3600
+            household.run(300)
+        for judge in household.judges.values():
+            judge.check_end()
