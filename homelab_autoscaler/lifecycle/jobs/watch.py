@@ -68,9 +68,12 @@ def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
 
     is_shutdown = job_type(job) == names.JOB_TYPE_SHUTDOWN
     reason = _guard_message(deps.operator, deps.settings, uncached, job)
-    if not reason and is_shutdown and deps.drainer.step(uncached, store, already_reported=True) is not None:
+    is_blocked = bool(reason)
+    if not is_blocked and is_shutdown and deps.drainer.step(uncached, store, already_reported=True) is not None:
         reason = f"node {uncached.node_name} is no longer drained"
     if not reason or deps.pods.has_command_begun(job):
+        if is_blocked and is_shutdown:
+            deps.drainer.keep_pods_away(uncached)
         return
     log.info("stopping Job before its power command", slot=uncached.slot.name, job=job.name, reason=reason)
     deps.job_stopper.stop(uncached, job)
@@ -125,8 +128,8 @@ def _find_unsuspended_job(snapshot: SlotSnapshot) -> Job | None:
 
 def _needs_action(deps: Dependencies, cached: SlotSnapshot, job: Job) -> bool:
     """Return whether the caches suggest that the Job must be stopped or the drain must be restored."""
-    if _guard_message(deps.operator, deps.settings, cached, job):
-        return not job.status.ready
+    if _guard_message(deps.operator, deps.settings, cached, job) and not job.status.ready:
+        return True
     return job_type(job) == names.JOB_TYPE_SHUTDOWN and deps.drainer.is_disturbed(cached)
 
 

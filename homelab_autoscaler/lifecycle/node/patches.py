@@ -232,9 +232,14 @@ def grace_cordon_patch(node: CoreNode, *, in_grace_period: bool) -> JsonObject:
     """Return a patch that cordons the Node during a schedule's grace period, or removes that cordon afterwards."""
     if not in_grace_period:
         return undrain_patch(node) if has_grace_cordon(node) else {}
+    return cordon_patch(node, "schedule")
+
+
+def cordon_patch(node: CoreNode, cordoned_by: str) -> JsonObject:
+    """Return a patch that cordons the Node, unless it is cordoned already. It does not start a drain's timeout."""
     if node.spec.unschedulable:
         return {}
-    return {"metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "schedule"}}, "spec": {"unschedulable": True}}
+    return {"metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: cordoned_by}}, "spec": {"unschedulable": True}}
 
 
 def reclaim_patch(node: CoreNode, effect: str) -> JsonObject:

@@ -18,6 +18,7 @@ from homelab_api.v2alpha1 import OnDrainTimeout, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import retry_delay
 from homelab_autoscaler.lifecycle.node.patches import (
+    cordon_patch,
     drain_patch_with_fallbacks,
     is_unschedulable,
     was_uncordoned_during_drain,
@@ -111,6 +112,12 @@ class ShutdownDrainer:
             not pod.deleting and not is_ignored_replacement(snapshot, pod) for pod in self._list_pods(snapshot)[0]
         )
 
+    def keep_pods_away(self, snapshot: SlotSnapshot) -> None:
+        """Try to cordon a Node that is not being drained, but whose machine may receive a power-off command."""
+        is_foreign = snapshot.is_reclaimed or snapshot.namespace_conflict or snapshot.identity.wrong_machine_message
+        if snapshot.node is not None and snapshot.freeze is None and not is_foreign:
+            self._nodes.try_apply(snapshot.node, cordon_patch(snapshot.node, "drain"))
+
     def is_force_due(self, snapshot: SlotSnapshot) -> bool:
         """Return whether the drain must be forced now. The caller records that in `ShutdownRecord.drain_forced_at`."""
         if snapshot.shutdown_record.drain_forced_at is not None or snapshot.now < drain_deadline(snapshot):
@@ -143,6 +150,8 @@ class ShutdownDrainer:
         cordon_error, is_denied = "", False
         if snapshot.node is not None and snapshot.needs_drain:
             cordon_error, is_denied = self._cordon(snapshot, snapshot.node, started_at)
+        else:
+            self.keep_pods_away(snapshot)  # The kubelet may return while the Job runs.
         pods, list_error = self._list_pods(snapshot, resume=True)
         if any(not pod.deleting for pod in pods) and (objection := find_objection()) is not None:
             return objection

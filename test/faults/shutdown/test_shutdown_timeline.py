@@ -288,7 +288,7 @@ class TestDrain:
         trigger_shutdown(cluster, claim)
         cluster.run(1)
         assert len(events(cluster, "ShutdownStarted")) == 1
-        assert cluster.node().spec.unschedulable is False
+        assert cluster.node().spec.unschedulable is True
         assert shutdown_record(cluster).get("drainStartedAt") is None
 
     @pytest.mark.slow
