@@ -19,7 +19,7 @@ from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
-from homelab_autoscaler.lifecycle.jobs.command import build_power_command
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.lock import LockKind
@@ -265,6 +265,8 @@ def _may_keep_running(snapshot: SlotSnapshot) -> bool:
 
     A running kubelet never registers a deleted Node again.
     """
+    if uses_wake_on_lan(snapshot.slot) and not snapshot.shutdown_succeeded_since_boot:
+        return True  # A user may have suspended the machine, and the packet then resumes its kubelet.
     claim, record = snapshot.owning_claim, snapshot.power_on_record
     if record is not None and record.is_manual:
         return True

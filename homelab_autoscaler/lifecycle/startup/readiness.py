@@ -202,9 +202,9 @@ def _reused_node_due_at(
     """
     created_at = snapshot.node.metadata.creation_timestamp if snapshot.node else None
     requested_at = claim.status.power_requested_at
-    if start.power_requested_at is None or created_at is None or requested_at is None or created_at >= requested_at:
+    if created_at is None or requested_at is None or created_at >= requested_at:
         return start.at
-    return start.power_requested_at + _registration_timeout(settings, snapshot, extra_seconds)
+    return (start.power_requested_at or start.at) + _registration_timeout(settings, snapshot, extra_seconds)
 
 
 def _is_from_before_power_request(snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim) -> bool:
