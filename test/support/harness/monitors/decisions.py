@@ -192,28 +192,45 @@ class NoCommandWithoutReason(UnsuspendMonitor):
 class NoPodPoweredOffUnevicted(Monitor):
     """The operator tries to evict or delete every pod before it powers off a machine whose kubelet is running.
 
-    DaemonSet pods and mirror pods are exempt. So is a pod that arrived just before the command.
+    DaemonSet pods and mirror pods are exempt. So is a pod that arrived just before the command, and the replacement
+    of a removed pod that was bound to the cordoned node. Evicting replacements would never end.
     """
 
     guarantee = "S16"
 
     def __init__(self) -> None:
         self._bound_at: dict[str, datetime] = {}
+        self._pods_by_owner: dict[str, list[JsonObject]] = {}
+        self._replacements: set[str] = set()
+
+    def _on_bound(self, entry: ObjectChange, state: ReplayState) -> None:
+        pod = entry.after
+        self._bound_at[entry.uid] = entry.at
+        siblings = self._pods_by_owner.setdefault(owner_uid(pod) or entry.uid, [])
+        is_cordoned = state.objects.get(("node", pod["spec"]["nodeName"]), {}).get("spec", {}).get("unschedulable")
+        if is_cordoned and any(_removal_was_attempted(other, entry.at, state) for other in siblings):
+            self._replacements.add(entry.uid)
+        siblings.append(pod)
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if (
             isinstance(entry, ObjectChange)
             and entry.kind == "pod"
             and (entry.after or {}).get("spec", {}).get("nodeName")
+            and entry.uid not in self._bound_at
         ):
-            self._bound_at.setdefault(entry.uid, entry.at)
+            self._on_bound(entry, state)
         if not _powers_off(entry, state) or state.power[entry.machine] != "up":
             return
         if node_ready(entry.machine, state) == "Unknown":
             return
         node = (node_of(entry.machine, state) or {})["metadata"]["name"]
         for pod in state.all("pod"):
-            if pod["spec"].get("nodeName") != node or not needs_eviction(pod):
+            if (
+                pod["spec"].get("nodeName") != node
+                or not needs_eviction(pod)
+                or pod["metadata"]["uid"] in self._replacements
+            ):
                 continue
             is_new = entry.at < self._bound_at[pod["metadata"]["uid"]] + _REACTION_TIME
             if not is_new and not _removal_was_attempted(pod, entry.at, state):
