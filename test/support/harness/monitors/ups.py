@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from harness.monitors.base import annotations, job_slot, job_type, parse_timestamp, reclaims, release_reason
+from harness.monitors.base import (
+    annotations,
+    is_kept_off,
+    job_slot,
+    job_type,
+    parse_timestamp,
+    reclaims,
+    release_reason,
+)
 from harness.monitors.decisions import UnsuspendMonitor
 from harness.monitors.ground_truth import GroundTruthMonitor, is_frozen, is_on_battery, is_shed, ups_state
 from harness.record import ObjectChange
@@ -89,6 +97,7 @@ class ShedClaimsReturn(GroundTruthMonitor):
             (expires_at is not None and expires_at <= at)
             or (obeys_window and self.is_outside_window(slot, at, state))
             or bool(reclaims(slot, state))
+            or is_kept_off(slot, at, state)
             or self.is_power_off_ordered(slot, state)
         )
 

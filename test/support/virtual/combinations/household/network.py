@@ -142,7 +142,9 @@ class Network(threading.local):
     def _power_on(self) -> None:
         computer = self._computer
         self._sent, self._unused_packet = True, None
-        computer.appeared_at, computer.unproven_at = None, None
+        computer.appeared_at = None
+        if not computer.machine.behaviour.suspends:  # A resumed machine may still act on its power-off.
+            computer.unproven_at = None
         computer.with_owner = computer.ordered_off = False
         self._clock.request("call", partial(computer.command, "on", self._job, firmware_delay=0))
         if computer.kill_startup:
