@@ -317,7 +317,9 @@ class _Planner:
         ends: list[tuple[datetime, bool]] = []  # (end time, whether the pod failed)
         for pod in self.pods:
             if objects.is_finished_pod(pod):
-                ends.append((pod_finished_at(pod) or self.now, objects.phase(pod) == "Failed"))
+                # A pod that a reboot has ended has no finish time. Counting from now would never end the backoff.
+                created_at = objects.parse_time(objects.metadata(pod).get("creationTimestamp"))
+                ends.append((pod_finished_at(pod) or created_at or self.now, objects.phase(pod) == "Failed"))
             elif objects.is_deleting(pod):
                 ends.append((objects.parse_time(objects.metadata(pod)["deletionTimestamp"]) or self.now, True))
         ends.sort(key=lambda end: end[0])
