@@ -52,6 +52,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     predecessor_job = reuse.running_predecessor_job(snapshot)
     if predecessor_job is not None:
+        _stop_early_packets(deps, snapshot, predecessor_job)
         return _wait_for_predecessor(deps, snapshot, predecessor_job)
     job = next(
         (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and _belongs_to_claim(job, claim)),
@@ -191,9 +192,7 @@ def _wait_for_job(
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     if job.status.active:
         deps.denials.record_pod_created(DenialKey(*snapshot.key))
-    awaits_return = f'"{SHUTTING_DOWN}"' in template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")
-    if awaits_return and _needs_no_more_packets(snapshot):
-        deps.jobs.delete(job)  # The sender cannot always see that the machine has returned.
+    if _stop_early_packets(deps, snapshot, job):
         return deps.after_requeue_delay(snapshot.now)
     denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
     if denial_message:
@@ -213,6 +212,15 @@ def _wait_for_job(
         timed_out = failure_target.reason == "DeadlineExceeded"
         return _end_job(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
     return _enforce_job_timeout(deps, snapshot, claim, job)
+
+
+def _stop_early_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
+    """Delete a Job that waits for a machine that has already returned. Return whether it was deleted."""
+    awaits_return = f'"{SHUTTING_DOWN}"' in template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")
+    if not awaits_return or not _needs_no_more_packets(snapshot):
+        return False
+    deps.jobs.delete(job)  # The sender cannot always see that the machine has returned.
+    return True
 
 
 def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:

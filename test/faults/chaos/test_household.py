@@ -17,7 +17,7 @@ pytestmark = pytest.mark.faults
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [27, 65])
+@pytest.mark.parametrize("seed", [27, 65, 105])
 def test_household_keeps_every_rule(seed):
     result = run_household(seed)
     assert not result.violations, result.timeline
