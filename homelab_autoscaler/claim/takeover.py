@@ -19,7 +19,6 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimCondition, Reason
 from homelab_api.v2alpha1.power import delayed_stop_seconds
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
-from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.future_times import is_far_ahead
@@ -158,7 +157,8 @@ class Takeover:
         claim = self.claim
         if claim is None or not claim.wants_machine or not source_of(claim).released_when_idle:
             return False
-        is_lost = is_condition_true(claim, ClaimCondition.MACHINE_OBSERVED_OFF)
+        observed_off = claim.condition(ClaimCondition.MACHINE_OBSERVED_OFF)
+        is_lost = observed_off is not None and observed_off.status == "True"
         return is_lost and claim.condition(ClaimCondition.IDLE) is not None and has_harmless_startup(self.slot)
 
     @property

@@ -152,9 +152,9 @@ def _describe(blocking_pods: Sequence[BlockingPod]) -> str:
 def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether a pod that needs the machine keeps it on, although no claim requests it any more."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
-    may_hand_over = (
-        (claim is not None and claim.active) or _is_left_on_by_expiry(snapshot) or snapshot.takeover.allows()
-    )
+    may_be_deleted = snapshot.power_on_record is not None and snapshot.power_on_record.had_pending_claim
+    is_offered = not may_be_deleted and snapshot.takeover.allows()
+    may_hand_over = (claim is not None and claim.active) or _is_left_on_by_expiry(snapshot) or is_offered
     if not (may_hand_over or snapshot.unclaimed_since_resume) or group is None or node is None:
         return False
     if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):

@@ -16,7 +16,7 @@ from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window
-from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
+from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.takeover import Stage
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_by_user
 from homelab_autoscaler.lifecycle import missing_kubelet
@@ -64,6 +64,8 @@ def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
     if not record.is_manual:
         may_be_on = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST}
         return replace(record, had_owner=may_be_on and snapshot.has_owner)
+    if claim is not None and claim.wants_machine:
+        record = replace(record, had_pending_claim=source_of(claim) is MANUAL and not claim.committed)
     # BY_OWNER never changes back, because `killIfCommands` disappears together with a deleted schedule.
     state = PowerOnState.BY_OWNER if snapshot.is_reclaimable else record.state
     return replace(record, state=state, claim_uid=serving_claim_uid)
@@ -146,6 +148,7 @@ def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, 
         startup_claim_uid="",
         node_lease_renewed_at=lease_renewed_at,
         had_owner=False,
+        had_pending_claim=False,
         overrides=None,
     )
 

@@ -65,7 +65,7 @@ def test_shutdown_attempt_is_not_counted_twice_after_crash(cluster):
 
 
 @pytest.mark.slow
-def test_job_with_failure_target_counts_as_failed_after_thirty_seconds(cluster):
+def test_job_with_failure_target_counts_as_lost_after_thirty_seconds(cluster):
     """Kubernetes sets Failed only once the pods are gone, which never happens on an unreachable node."""
     cluster.add_machine()
     cluster.set_power_script("on", "m", hangs=True, commands_sent=0)
@@ -77,9 +77,9 @@ def test_job_with_failure_target_counts_as_failed_after_thirty_seconds(cluster):
     patch = MergePatch({"status": {"conditions": [target]}})
     cluster.client.patch(Job, job.name, "lab", patch, subresource="status")
     cluster.run(28)
-    assert cluster.phase(claim) == "booting"
+    assert cluster.refetch(claim).condition("JobLost") is None
     cluster.run(4)
-    assert cluster.reason(claim) == "StartupJobFailed"
+    assert cluster.refetch(claim).condition("JobLost").reason == "JobKilled"
     assert job.name not in {found.name for found in cluster.jobs()}
 
 
