@@ -145,8 +145,10 @@ def needs_shutdown(
             evidence of a power-off. It ends the pending shutdown only if the machine was running before.
         record: The slot's annotation. It can show that this claim's shutdown completed even after the Job was deleted.
     """
+    # A failed claim that has lost its finalizer has passed an inherited shutdown on, or has given it up.
+    is_inherited = claim.active and claim.status.inherited_pending_shutdown
     # A completed claim was confirmed off or abandoned, even if its finalizer has not been removed yet.
-    if claim.phase is ClaimPhase.COMPLETED or not (claim.committed or claim.status.inherited_pending_shutdown):
+    if claim.phase is ClaimPhase.COMPLETED or not (claim.committed or is_inherited):
         return False
     if record is not None and record.claim_uid == claim.uid and not record.is_pending:
         return False

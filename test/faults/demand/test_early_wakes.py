@@ -10,7 +10,7 @@ from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Group, Reason
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.power.result import PowerResult
+from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 
@@ -333,3 +333,34 @@ def test_machine_without_a_heartbeat_keeps_its_claim_if_a_wake_could_do_harm(clu
     REQUESTS[source](cluster)
     cluster.run(30)
     assert ([claim.phase for claim in cluster.claims()], len(cluster.jobs())) == (["ready"], 1)
+
+
+@exhaustive
+@pytest.mark.usefixtures("card")
+@pytest.mark.parametrize("was_busy", [False, True])
+def test_slow_reboot_that_fails_a_wake_is_not_followed_by_a_power_cycle(cluster, was_busy):
+    make_idle(cluster, wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None}, idle_timeout="2m")
+    if was_busy:
+        cluster.create_pod("backup")
+        cluster.run(5)
+    cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.UNREACHABLE, result=PowerResult())
+    cluster.set_behaviour("m", boot_seconds=1200)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    cluster.run(60)
+    create_pending_pod(cluster.client, "p")
+    cluster.run(1135)
+    cluster.set_power_script("off", "m", result=PowerResult(power_state="off"))
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=60)
+    assert "off" not in cluster.commands()
+
+
+@exhaustive
+def test_failed_wake_of_an_idle_machine_is_tried_again(cluster, card):
+    shut_down_manually(cluster, wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None})
+    cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.UNREACHABLE, result=PowerResult())
+    card.drops_packets = True
+    wait_for_heartbeat_to_expire(cluster)
+    create_pending_pod(cluster.client, "p")
+    cluster.run(300)
+    card.drops_packets = False
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=300, step=10)

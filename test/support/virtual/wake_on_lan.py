@@ -35,10 +35,12 @@ class NetworkCard:
     Attributes:
         packets: When each magic packet arrived, in virtual seconds. Only a packet that wakes is in the power ledger.
         drops_probes: The sender gets no answer from the machine, as behind a firewall.
+        drops_packets: No magic packet arrives.
     """
 
     packets: list[float] = field(default_factory=list)
     drops_probes: bool = False
+    drops_packets: bool = False
 
 
 @contextmanager
@@ -48,6 +50,8 @@ def network_card(cluster: VirtualCluster, name: str) -> Iterator[NetworkCard]:
     card = NetworkCard()
 
     def receive(job: str) -> None:
+        if card.drops_packets:
+            return
         card.packets.append(cluster.seconds)
         if cluster.power(name) == Power.OFF and cluster.commands(name)[-1:] != ["on"]:
             cluster.simulated_machine(name).command("on", job)

@@ -68,6 +68,10 @@ def test_inherited_pending_shutdown_counts(make):
     assert needs_shutdown(make.claim(phase="pending", inheritedPendingShutdown=True), [], appears_off=False)
 
 
+def test_inherited_pending_shutdown_ends_when_a_failed_claim_is_finalized(make):
+    assert not needs_shutdown(make.claim(phase="failed", inheritedPendingShutdown=True), [], appears_off=False)
+
+
 def test_completed_claim_with_finalizer_needs_no_shutdown(make):
     assert not needs_shutdown(make.claim(phase="completed", reason="NodeDeleted", committed=True), [], appears_off=True)
 

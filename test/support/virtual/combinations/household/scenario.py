@@ -113,11 +113,12 @@ class HouseholdScenario:
             "wakeOnDemand" in each.pool and not each.ordered_off for each in household.machines
         ):
             undo = [action for action in undo if action not in {Household.delete_workloads, Household.delete_pdb}]
-        end = cluster.seconds + 3600
+        # A slow reboot is an action that lasts until the machine is back.
+        end = max(cluster.seconds, *(each.appeared_at or 0 for each in household.machines)) + 3600
         while cluster.seconds < end:
             # An owner can return a machine only after its claim has ended and it has been reclaimed.
             if sum(household.act(action, computer) for computer in household.machines for action in undo):
-                end = cluster.seconds + 3600
+                end = max(end, cluster.seconds + 3600)
             household.run(300)
         for judge in household.judges.values():
             judge.check_end()
