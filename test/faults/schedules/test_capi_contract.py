@@ -9,6 +9,7 @@ from harness.pool import PodDisruptionBudget
 from virtual.cluster import run_sync
 
 from homelab_api.core import Pod, VolumeAttachment
+from homelab_api.core.apps import Deployment
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
 from homelab_autoscaler.doctor import pool as checks
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
@@ -359,3 +360,20 @@ def test_object_that_blocks_the_next_window_is_named(cluster):
     assert 'SimulatedChassis "web" is being deleted, waiting for finalizers simulated' in status(cluster).message
     cluster.run(600)
     assert doctor(cluster) == [("FAIL", "DeletionStuck")]
+
+
+@pytest.mark.exhaustive
+def test_drain_does_not_evict_the_replacement_of_a_pod_that_tolerates_it(cluster):
+    cluster.start_machine(keep_nodes=True)
+    spec = {"containers": [{"name": "c", "image": "app"}], "tolerations": [{"operator": "Exists"}], "nodeName": "web"}
+    labels = {"app": "proxy"}
+    body = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}}
+    cluster.client.create_json(Deployment, {"metadata": {"name": "proxy"}, "spec": body}, "lab")
+    cluster.run(5)
+    original = pods(cluster)
+    edit(cluster, enabled=False)
+    cluster.run(30)
+    replacement = pods(cluster)
+    cluster.run(60)
+    assert original != replacement == pods(cluster)
+    assert "toleration" in status(cluster).message

@@ -16,6 +16,8 @@ from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.power_test import PowerTest
 
 OWNER = {"killIfCommands": ["steam"]}
 EVICTION = "/api/v1/namespaces/lab/pods/app/eviction"
@@ -193,13 +195,25 @@ def test_job_whose_reason_has_ended_is_detected(history, is_violation):
     assert detects(NoCommandWithoutReason, history) == is_violation
 
 
+def with_second_pod(*, owner="web", is_cordoned=True):
+    history = with_pod(
+        boot(HistoryBuilder()), ownerReferences=[{"kind": "ReplicaSet", "uid": "web", "controller": True}]
+    )
+    history.put("node", "node-m", spec={"unschedulable": is_cordoned}).send("POST", EVICTION, b"{}").wait(1)
+    owners = [{"kind": "ReplicaSet", "uid": owner, "controller": True}]
+    return history.put("pod", "second", by="", spec={"nodeName": "node-m"}, ownerReferences=owners).wait(10)
+
+
 @cases(
     violations={
+        "replacement before the cordon": shut_down(with_second_pod(is_cordoned=False)),
+        "other workload after the cordon": shut_down(with_second_pod(owner="other")),
         "no eviction": shut_down(with_pod(boot(HistoryBuilder()))),
         "eviction afterwards": shut_down(with_pod(boot(HistoryBuilder()))).send("POST", EVICTION, b"{}"),
         "eviction as a dry run": shut_down(with_pod(boot(HistoryBuilder())).send("POST", EVICTION, b'{"dryRun":[]}')),
     },
     valid={
+        "replacement after the cordon": shut_down(with_second_pod()),
         "eviction was rejected": shut_down(with_pod(boot(HistoryBuilder())).send("POST", EVICTION, b"{}")),
         "pod is terminating": shut_down(with_pod(boot(HistoryBuilder()), deletionTimestamp=timestamp_after(0))),
         "DaemonSet pod": shut_down(with_pod(boot(HistoryBuilder()), ownerReferences=[{"kind": "DaemonSet"}])),
@@ -273,14 +287,20 @@ def resumed(**spec):
     return ups(shed(boot(HistoryBuilder(), **spec)), "Mains")
 
 
+def keep_off(history, seconds):
+    return history.put("slot", "m", by="", annotations={KeepOff.annotation: timestamp_after(seconds)})
+
+
 @cases(
     violations={
         "lost": resumed(call="Manual"),
+        "keep-off has long ended": keep_off(resumed(call="Manual"), 1),
         "expiry lost": resumed(call="Manual", expiresAt=timestamp_after(600)).claim("d", call="Manual"),
     },
     valid={
         "restored": resumed(call="Manual").claim("d", call="Manual"),
         "expired": resumed(call="Manual", expiresAt=timestamp_after(30)).wait(30),
+        "kept off": keep_off(resumed(call="Manual"), 600),
         "source asks again": resumed(call="Schedule"),
     },
 )
@@ -316,9 +336,30 @@ def wake_for(pods, hostname=None):
     return history.claim("c", call="WakeOnDemand")
 
 
+def wake_after_failed_shutdown(reason, *, was_sent=False):
+    history = release(boot(HistoryBuilder()), reason).job("j", "shutdown", owner="c").unsuspend("j")
+    return (history.command("off", "j") if was_sent else history).fail("j").claim("d", call="WakeOnDemand")
+
+
+def wake_after_power_test(released_call):
+    history = HistoryBuilder().put("slot", "m", annotations={PowerTest.annotation: f'{{"call":"{released_call}"}}'})
+    return history.claim("c", call="WakeOnDemand")
+
+
 @cases(
-    violations={"other machine": wake_for("All", "node-x"), "not pinned": wake_for("Pinned")},
-    valid={"any machine": wake_for("All"), "pinned": wake_for("Pinned", "node-m")},
+    violations={
+        "other machine": wake_for("All", "node-x"),
+        "not pinned": wake_for("Pinned"),
+        "refused after an expiry": wake_after_failed_shutdown("Expired"),
+        "power-off was sent": wake_after_failed_shutdown("Idle", was_sent=True),
+        "power test of a user's machine": wake_after_power_test("Manual"),
+    },
+    valid={
+        "any machine": wake_for("All"),
+        "pinned": wake_for("Pinned", "node-m"),
+        "refused idle release": wake_after_failed_shutdown("Idle"),
+        "power test of a woken machine": wake_after_power_test("WakeOnDemand"),
+    },
 )
 def test_wake_without_pod_is_detected(history, is_violation):
     assert detects(WakesOnlyForPod, history) == is_violation

@@ -89,6 +89,18 @@ def shutdowns(count):
     return scenario
 
 
+def failed_shutdowns(*, were_sent):
+    scenario = HistoryBuilder()
+    for name in map(str, range(8)):
+        scenario.job(name, "shutdown").unsuspend(name)
+        (scenario.command("off", name) if were_sent else scenario).fail(name)
+    return scenario
+
+
+def completed_after_unplugging(seconds):
+    return booted().power("up").unplug(seconds).wait(10).claim("c", "completed", committed=True)
+
+
 def override_until(seconds):
     return {ANNOTATION_OVERRIDE: f"{timestamp_after(seconds)}/on"}
 
@@ -141,6 +153,7 @@ VIOLATIONS = {
         lambda: booted().job("c-startup-2", "startup", owner="c").unsuspend("c-startup-2").command("on", "c-startup-2"),
     ),
     "S3 completed while on": (CompletedWhenOff, lambda: booted().claim("c", "completed", committed=True)),
+    "S3 plugged in again": (CompletedWhenOff, lambda: completed_after_unplugging(5)),
     "S3 finalizer gone while on": (CompletedWhenOff, lambda: booted().put("claim", "c", finalizers=[])),
     "S3 gone before its boot came up": (
         CompletedWhenOff,
@@ -190,6 +203,7 @@ VIOLATIONS = {
         ),
     ),
     "S6 more power-ons than requests": (BoundedCommands, lambda: booted().command("on", "other-job")),
+    "S6 failed after the command": (BoundedCommands, lambda: failed_shutdowns(were_sent=True)),
     "S6 too many shutdowns": (
         BoundedCommands,
         lambda: shutdowns(7),
@@ -399,6 +413,7 @@ VIOLATIONS = {
 VALID_SCENARIOS = {
     "S1": (NoPowerOffWhileClaimed, lambda: shut_down(delete_claim(booted()))),
     "S2": (OneOperationAtATime, lambda: shut_down(booted())),
+    "S3 unplugged": (CompletedWhenOff, lambda: completed_after_unplugging(60)),
     "S3": (CompletedWhenOff, lambda: shut_down(booted()).power("off").claim("c", "completed", committed=True)),
     "S3 handed to the live claim that carries the machine": (
         CompletedWhenOff,
@@ -416,6 +431,7 @@ VALID_SCENARIOS = {
     "S4": (WritesHavePreconditions, lambda: HistoryBuilder().send("DELETE", "/x", b'{"preconditions":{"uid":"u"}}')),
     "S5": (ValidPhaseTransitions, lambda: booted().claim("c", "failed")),
     "S6": (BoundedCommands, booted),
+    "S6 refused": (BoundedCommands, lambda: failed_shutdowns(were_sent=False)),
     "S6 after its pause": (BoundedCommands, lambda: shutdowns(6).wait(1900).job("s", "shutdown").unsuspend("s")),
     "S7 our cordon": (
         ForeignMetadataPreserved,

@@ -39,6 +39,7 @@ class HistoryBuilder:
         self.requests: list[WriteRequest] = []
         self.targets: list[TargetRead] = []
         self.on_battery: list[tuple[datetime, bool]] = []
+        self.hidden: list[tuple[str, datetime, datetime]] = []
         self.logs: list[str] = []
         self.fault_at: datetime | None = None
         self._objects: dict[tuple[str, str], JsonObject] = {}
@@ -136,6 +137,15 @@ class HistoryBuilder:
         """Mark a Job as complete."""
         return self.put("job", name, by="", status={"conditions": [{"type": "Complete", "status": "True"}]})
 
+    def fail(self, name: str) -> HistoryBuilder:
+        """Mark a Job as failed."""
+        return self.put("job", name, by="", status={"conditions": [{"type": "Failed", "status": "True"}]})
+
+    def unplug(self, seconds: int) -> HistoryBuilder:
+        """Disconnect machine "m" from the network for a while."""
+        self.hidden.append(("m", self.now, self.now + timedelta(seconds=seconds)))
+        return self
+
     def command(self, command: str, sender: str, result: str = "accepted") -> HistoryBuilder:
         """Record a power command to machine "m"."""
         self.entries.append(PowerCommand(self.now, "m", command, sender, result))
@@ -175,6 +185,7 @@ class HistoryBuilder:
             requests=self.requests,
             targets=self.targets,
             on_battery=self.on_battery,
+            hidden=self.hidden,
             logs=self.logs,
             fault_at=self.fault_at,
             ended_at=ended_at,
