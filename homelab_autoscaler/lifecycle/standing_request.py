@@ -34,27 +34,27 @@ if TYPE_CHECKING:
 
 def find_standing_request(snapshot: SlotSnapshot, operator: SourceState) -> StandingRequest | None:
     """Return the record that the slot should have now."""
-    record = _carried_record(snapshot)
+    record = _updated_record(snapshot)
     if record is None or is_kill_switch_on(snapshot) or (snapshot.keep_off and not snapshot.is_kubelet_running):
         return None
     has_ended = has_passed_test(snapshot.slot) if record.untested else _has_adoption_ended(snapshot, record, operator)
     return None if has_ended else record
 
 
-def _carried_record(snapshot: SlotSnapshot) -> StandingRequest | None:
-    """Return the record with the claim that carries the request now, or None if the request was released."""
+def _updated_record(snapshot: SlotSnapshot) -> StandingRequest | None:
+    """Return the record with the claim that it should name now, or None if the request was released."""
     claim, record = snapshot.owning_claim, StandingRequest.read(snapshot.slot)
     if claim is not None and claim.wants_machine and _starts_request(claim) and claim.spec.expires_at is None:
         return StandingRequest(claim.uid, untested=awaits_power_test(claim))
     by_uid = {entry.uid: entry for entry in snapshot.claims}
-    if record is None or (carrier := by_uid.get(record.claim_uid)) is None or _ends_request(carrier):
+    if record is None or (named_claim := by_uid.get(record.claim_uid)) is None or _ends_request(named_claim):
         return None
     if claim is None:
         orphaned = snapshot.orphaned_shutdown
         return None if orphaned and orphaned.claim_uid not in by_uid else record  # A user force-deleted a later claim.
     if _ends_request(claim) and not is_under_test(snapshot.slot):
         return None
-    return replace(record, claim_uid=claim.uid) if carrier.deleting else record
+    return replace(record, claim_uid=claim.uid) if named_claim.deleting else record
 
 
 def _starts_request(claim: NodeClaim) -> bool:
@@ -71,8 +71,8 @@ def _ends_request(claim: NodeClaim) -> bool:
 def _has_adoption_ended(snapshot: SlotSnapshot, record: StandingRequest, operator: SourceState) -> bool:
     """Return whether a user, an idle timeout, Cluster Autoscaler or a schedule decides when the machine powers off."""
     claim, group = snapshot.owning_claim, snapshot.group
-    carrier = next(entry for entry in snapshot.claims if entry.uid == record.claim_uid)
-    is_replaced = claim is not None and claim.active and _replaces_adoption(claim, carrier)
+    named_claim = next(entry for entry in snapshot.claims if entry.uid == record.claim_uid)
+    is_replaced = claim is not None and claim.active and _replaces_adoption(claim, named_claim)
     ends_when_idle = group is not None and not group.uses_cluster_autoscaler
     return is_replaced or ends_when_idle or snapshot.is_reclaimed or bool(operator.schedule_objection(snapshot, None))
 

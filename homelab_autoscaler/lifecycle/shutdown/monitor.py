@@ -173,8 +173,8 @@ def _with_ended_boot(ctx: TransitionContext, record: ShutdownRecord, renewed_at:
     # SSH and Talos only see that the machine no longer responds. It may still be shutting down and miss a power-on.
     is_confirmed = renewed_at and steps and reports_state(*steps[-1])
     # Only Wake-on-LAN repeats its command until such a machine is off.
-    outlasts_shutdown = uses_wake_on_lan(ctx.slot) and ctx.slot.spec.startup_timeout > snapshot.power_off_wait
-    if not (is_confirmed or outlasts_shutdown) or snapshot.power_on_record is None:
+    repeats_until_off = uses_wake_on_lan(ctx.slot) and ctx.slot.spec.startup_timeout > snapshot.power_off_wait
+    if not (is_confirmed or repeats_until_off) or snapshot.power_on_record is None:
         return record
     node = get_or_none(ctx.deps.client, CoreNode, snapshot.node_name, namespace=None)
     if (

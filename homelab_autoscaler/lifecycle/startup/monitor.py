@@ -94,10 +94,12 @@ def check_finished_job(
     failure = job.condition("Failed")
     message = deps.pods.failure_message(job, failure.message if failure else "", run_status)
     timed_out = failure is not None and failure.reason == "DeadlineExceeded"
-    return _end_job(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
+    return _fail_unless_killed(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
 
 
-def _end_job(deps: Dependencies, claim: NodeClaim, job: Job, failure: OperationEnd) -> OperationEnd | datetime:
+def _fail_unless_killed(
+    deps: Dependencies, claim: NodeClaim, job: Job, failure: OperationEnd
+) -> OperationEnd | datetime:
     """Return the failure, or a requeue time if the Job was killed. Delete the Job if it has not finished.
 
     A killed Job shows nothing about the machine, so the readiness gate decides, as it does for a deleted Job.
@@ -210,7 +212,7 @@ def _wait_for_job(
         run_status = deps.pods.run_status(job, ended_at=fail_at - deps.pods.pod_timeout, now=snapshot.now)
         message = deps.pods.failure_message(job, failure_target.message, run_status)
         timed_out = failure_target.reason == "DeadlineExceeded"
-        return _end_job(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
+        return _fail_unless_killed(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
     return _enforce_job_timeout(deps, snapshot, claim, job)
 
 
@@ -241,7 +243,7 @@ def _enforce_job_timeout(
     if snapshot.now >= deadline:
         detail = f"timed out after {format_duration(timeout)}"
         message = deps.pods.failure_message(job, detail, RunStatus.MAY_HAVE_RUN)
-        return _end_job(deps, claim, job, _failure(claim, message, RunStatus.MAY_HAVE_RUN, timed_out=True))
+        return _fail_unless_killed(deps, claim, job, _failure(claim, message, RunStatus.MAY_HAVE_RUN, timed_out=True))
     pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
     if pod_check_at is not None and snapshot.now < pod_check_at:  # No pod yet. Check early whether it was denied.
         return min(deadline, pod_check_at)
