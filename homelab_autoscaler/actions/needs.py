@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.actions.lookup import find_pool, list_slot_schedules
-from homelab_autoscaler.claim.sources import SCHEDULE, WAKE_ON_DEMAND, is_in_target
+from homelab_autoscaler.claim.sources import AUTOSCALER, SCHEDULE, WAKE_ON_DEMAND, is_in_target
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.idle import stored_needing_pod
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.usage import Usage
+from homelab_autoscaler.lifecycle.shutdown.eviction import list_unfinished_pods, needs_eviction
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -50,7 +51,7 @@ def find_need(actor: Actor, slot: Node) -> Need | None:
     if lookup.is_claim_due(schedules, now):
         return Need(SCHEDULE, SCHEDULE.description)
     if group is None or group.spec.wake_on_demand is None:
-        return None
+        return _find_autoscaler_need(actor, slot) if group and group.reports_connected_autoscaler else None
     claims = actor.client.list(NodeClaim, slot.namespace).items
     in_target = {claim.slot_name for claim in claims if is_in_target(claim) and claim.spec.request.group == group.name}
     if not group.uses_cluster_autoscaler and len(in_target - {slot.name}) < group.spec.min_size:
@@ -62,6 +63,16 @@ def find_need(actor: Actor, slot: Node) -> Need | None:
         if not (pod := next(map(stored_needing_pod, current), "")):
             return Need(WAKE_ON_DEMAND, "a pod", is_certain=False)
     return Need(WAKE_ON_DEMAND, f"pod {pod}", pod) if pod else None
+
+
+def _find_autoscaler_need(actor: Actor, slot: Node) -> Need | None:
+    """Return the need of any pod on the machine. Only Cluster Autoscaler decides whether such a pod can move."""
+    try:
+        pods, _ = list_unfinished_pods(actor.client, slot.spec.kubernetes_node_name)
+    except ApiError:
+        return Need(AUTOSCALER, "a pod", is_certain=False)
+    key = min((f"{pod.namespace}/{pod.name}" for pod in pods if needs_eviction(pod)), default="")
+    return Need(AUTOSCALER, f"pod {key}", key) if key else None
 
 
 def _find_needing_pod(actor: Actor, slot: Node, group: Group) -> str:

@@ -9,8 +9,8 @@ from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import Reason
-from homelab_autoscaler.claim.sources import ROLLOUT, SCHEDULE, source_of
+from homelab_api.v2alpha1 import Group, Reason
+from homelab_autoscaler.claim.sources import MANUAL, ROLLOUT, SCHEDULE, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.idle import demand_intent_from_status
 from homelab_autoscaler.demand.rollout.intent import rollout_intent
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from homelab_autoscaler.lifecycle.intent import IntentInput
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
 def intent_table(
     schedule_states: ScheduleStateCache,
     demand_intent: Callable[[IntentInput], Intent] = demand_intent_from_status,
-    is_autoscaler_connected: Callable[[], bool] = lambda: False,
+    is_autoscaler_connected: Callable[[Group], bool] = lambda group: group.reports_connected_autoscaler,
     planned_rollouts: Mapping[str, RolloutRecord] = MappingProxyType({}),
 ) -> tuple[IntentRow, ...]:
     """Return the rows in order of precedence. The defaults are for `explain`, which runs outside the operator."""
@@ -44,15 +45,20 @@ def intent_table(
     )
 
 
-def _autoscaler_successor(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
-    """Leave a busy machine to Cluster Autoscaler after a power cut, a keep-off, a rollout or, if allowed, a window."""
-    claim = inputs.snapshot.owning_claim
-    if inputs.snapshot.unclaimed_since_resume and is_autoscaler_connected():
-        return Intent(successor=autoscaler_request(inputs))
+def _autoscaler_successor(is_autoscaler_connected: Callable[[Group], bool], inputs: IntentInput) -> Intent:
+    """Leave a busy machine to Cluster Autoscaler, which would otherwise boot it again for the evicted pods."""
+    may_hand_over = _is_offered_to_autoscaler(inputs.snapshot)
+    return Intent(successor=autoscaler_request(is_autoscaler_connected, inputs) if may_hand_over else None)
+
+
+def _is_offered_to_autoscaler(snapshot: SlotSnapshot) -> bool:
+    """Return whether a power cut, a rollout, a keep-off, a user's request or, if allowed, a window has ended."""
+    claim = snapshot.owning_claim
+    if snapshot.unclaimed_since_resume:
+        return True
     if claim is None or not claim.active:
-        return Intent()
+        return False
     source = source_of(claim)
-    is_after_window = source is SCHEDULE and claim.deleting and is_on_demand_outside_windows(inputs.snapshot.schedules)
-    was_kept_off = claim.deleting and end_reason(claim) is Reason.KEPT_OFF
-    may_hand_over = (source is ROLLOUT or is_after_window or was_kept_off) and is_autoscaler_connected()
-    return Intent(successor=autoscaler_request(inputs) if may_hand_over else None)
+    is_after_window = source is SCHEDULE and is_on_demand_outside_windows(snapshot.schedules)
+    is_after_user = source is MANUAL or end_reason(claim) in {Reason.KEPT_OFF, Reason.UNCLAIMED}
+    return source is ROLLOUT or (claim.deleting and (is_after_window or is_after_user))

@@ -73,7 +73,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     schedule_states, calls = ScheduleStateCache(), options.autoscaler_calls
     demand = DemandIntent(Workloads(manager, settings.retry_interval), options.wake_trigger)
     rollouts: dict[str, RolloutRecord] = {}
-    intent_rows = intent_table(schedule_states, demand, lambda: calls is not None and calls.is_connected, rollouts)
+    intent_rows = intent_table(schedule_states, demand, calls.is_connected if calls else lambda _: False, rollouts)
     deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), intent_rows)
     node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
     agent_config = AgentConfigWriter(deps.client, node_writer, options.agent_namespace, options.namespace)

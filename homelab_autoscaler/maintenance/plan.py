@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import Windows
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Maintenance
+from homelab_api.v2alpha1 import ClaimPhase, Group, Maintenance
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.create import ClaimRequest
@@ -63,14 +63,14 @@ class NextWake:
         return self.at is not None and self.at <= now and not self.blocked_by
 
 
-def maintenance_intent(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
+def maintenance_intent(is_autoscaler_connected: Callable[[Group], bool], inputs: IntentInput) -> Intent:
     """Start a wake that is due, or end the one that is running."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     if snapshot.group is not None and _continues_shed_wake(snapshot):
         return Intent(successor=ClaimRequest(MAINTENANCE, snapshot.group.spec.max_node_provision_time))
     if claim is None or not claim.active or not is_wake(claim):
         return wake_intent(inputs)
-    successor = autoscaler_request(inputs) if is_autoscaler_connected() else None
+    successor = autoscaler_request(is_autoscaler_connected, inputs)
     spec = claim.spec.model_copy(update={"expires_at": claim.spec.expires_at or expiry_to_set(snapshot)})
     return replace(expiry_intent(snapshot, claim.model_copy(update={"spec": spec})), successor=successor)
 
@@ -97,10 +97,12 @@ def wake_intent(inputs: IntentInput) -> Intent:
     return Intent(request=ClaimRequest(MAINTENANCE, group.spec.max_node_provision_time) if is_first else None)
 
 
-def autoscaler_request(inputs: IntentInput) -> ClaimRequest | None:
+def autoscaler_request(is_connected: Callable[[Group], bool], inputs: IntentInput) -> ClaimRequest | None:
     """Leave a machine that still runs pods to Cluster Autoscaler, which knows whether they fit elsewhere."""
     snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
-    if group is None or group.spec.wake_on_demand or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+    if group is None or group.spec.wake_on_demand or not is_connected(group):
+        return None
+    if snapshot.node is None or snapshot.gate_blocker(snapshot.node):
         return None
     if _is_at_max_size(operator.pool_snapshots(group)) or operator.is_node_empty(snapshot.node_name):
         return None

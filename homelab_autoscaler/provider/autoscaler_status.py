@@ -47,11 +47,10 @@ class AutoscalerCallTracker:
         self._waiting_for_call_since = self._clock.monotonic()
         self._last_call = self._clock.now()
 
-    @property
-    def is_connected(self) -> bool:
-        """Whether the autoscaler has called this process recently."""
+    def is_connected(self, group: Group) -> bool:
+        """Return whether the autoscaler has called recently. After a restart, the Group's status shows that."""
         is_recent = self._clock.monotonic() - self._waiting_for_call_since < DISCONNECTED_AFTER
-        return is_recent and self._last_call is not None
+        return is_recent and (self._last_call is not None or group.reports_connected_autoscaler)
 
     def conditions(self, current: Sequence[Condition]) -> list[Condition]:
         """Return the AutoscalerConnected condition, or nothing while a new leader waits for its first call.

@@ -25,7 +25,7 @@ from homelab_api.schema import (
 )
 from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand, WakeOnDemandStatus
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, ManagerOutage, Tariff
-from homelab_api.v2alpha1.enums import GroupHealth, NodeObjects
+from homelab_api.v2alpha1.enums import GroupCondition, GroupHealth, NodeObjects
 from homelab_api.v2alpha1.maintenance import Maintenance
 from homelab_api.v2alpha1.ups import Ups, UpsStatus
 
@@ -207,6 +207,12 @@ class Group(TolerantObject):
     def uses_cluster_autoscaler(self) -> bool:
         """Whether the pool is offered to Cluster Autoscaler. With `wakeOnDemand.pods: All`, it is not."""
         return self.spec.wake_on_demand is None or self.spec.wake_on_demand.pods is not WakeFor.ALL
+
+    @property
+    def reports_connected_autoscaler(self) -> bool:
+        """Whether the condition `AutoscalerConnected` is true."""
+        conditions = self.status.conditions
+        return any(entry.type == GroupCondition.AUTOSCALER_CONNECTED and entry.status == "True" for entry in conditions)
 
     @property
     def wakes_for_rollouts(self) -> bool:

@@ -211,8 +211,8 @@ def unclaim(
 ) -> None:
     """Release machines that you no longer need. The operator drains them and powers them off.
 
-    A machine stays on if its schedule needs it, or a pod does in a pool with wake on demand. To power it off anyway,
-    use `keep-off`. A claim that a power cut has interrupted is not restored.
+    A machine stays on if its schedule needs it, or a pod does in a pool with wake on demand or Cluster Autoscaler.
+    To power it off anyway, use `keep-off`. A claim that a power cut has interrupted is not restored.
 
     With --pool, a machine also stays on if you have claimed it by name.
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease
-from homelab_api.v2alpha1 import Group, GroupCondition, Node
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.doctor.cluster import is_lease_held
@@ -69,9 +69,7 @@ class Installation:
         self.groups = {group.name: group for group in client.list(Group, self.namespace).items}
         autoscaler = find_chart_autoscaler(client, self.operator_namespace)
         self.has_autoscaler = (autoscaler is not None and autoscaler.spec.replicas != 0) or any(
-            entry.type == GroupCondition.AUTOSCALER_CONNECTED and entry.status == "True"
-            for group in self.groups.values()
-            for entry in group.status.conditions
+            group.reports_connected_autoscaler for group in self.groups.values()
         )
 
     def unavailable_reason(self, node: CoreNode) -> str:

@@ -174,7 +174,7 @@ def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
     slot, claim = machine.obj, machine.claim
     if claim is not None:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, ends. {_DRAINED}"
-        effect += " It stays on if its schedule or wake on demand needs it."
+        effect += " It stays on if its schedule, wake on demand or Cluster Autoscaler needs it."
         return Offer(
             "Power off (release)",
             effect,

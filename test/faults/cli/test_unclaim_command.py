@@ -1,5 +1,6 @@
 """`unclaim` leaves a machine on for whatever still needs it, and names that."""
 
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -12,6 +13,7 @@ from homelab_autoscaler.actions import claims, freezes, needs
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.claim.sources import INIT_REQUESTER
 from homelab_autoscaler.demand.idle import stored_need
+from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.runtime import ForbiddenError
 
 pytestmark = pytest.mark.faults
@@ -178,3 +180,68 @@ def test_caller_who_cannot_list_pods_is_not_promised_a_power_off(cluster, monkey
     cluster.until("the new claim names the pod", lambda: any(map(stored_need, cluster.claims())), within=60)
     outcome = claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
     assert "stays on for pod lab/backup" in outcome.summary
+
+
+def restart_with_provider(cluster):
+    cluster.assembly = replace(cluster.assembly, autoscaler_calls=AutoscalerCallTracker(cluster.clock))
+    cluster.restart()
+
+
+def add_autoscaled_machine(cluster, call=Call.MANUAL):
+    restart_with_provider(cluster)
+    cluster.assembly.autoscaler_calls.record_call()
+    cluster.apply_group(maxSize=1, adoptRunningMachines=call is Call.ADOPT)
+    cluster.add_machine(boot_seconds=3, stop_seconds=1, on=call is Call.ADOPT)
+    if call is not Call.ADOPT:
+        cluster.create_claim(call=call)
+    cluster.until("ready", lambda: any(entry.phase == "ready" for entry in cluster.claims()))
+
+
+def assert_left_to_autoscaler(cluster):
+    cluster.run(90)
+    assert [entry.spec.request.call for entry in cluster.claims() if entry.active] == [Call.INCREASE_SIZE]
+    assert not cluster.node().spec.unschedulable
+    assert not cluster.get(Pod, "backup").deleting
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("call", [Call.MANUAL, Call.INCREASE_SIZE, Call.ADOPT])
+def test_unclaim_leaves_a_machine_with_pods_to_cluster_autoscaler(cluster, cli, call, restarts):
+    add_autoscaled_machine(cluster, call)
+    cluster.create_pod("backup")
+    if restarts:
+        restart_with_provider(cluster)
+    assert "stays on for pod lab/backup" in cli("unclaim", "m", "--wait")
+    assert_left_to_autoscaler(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("held_for", [0, 20])
+def test_backup_on_an_adopted_machine_survives_claim_and_unclaim(cluster, cli, held_for):
+    add_autoscaled_machine(cluster, Call.ADOPT)
+    cluster.create_pod("backup")
+    cli("claim", "m")
+    if held_for:
+        cluster.run(held_for)
+    cli("unclaim", "m")
+    assert_left_to_autoscaler(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("command", ["claim", "keep-off"])
+def test_expiry_leaves_a_machine_with_pods_to_cluster_autoscaler(cluster, cli, command):
+    add_autoscaled_machine(cluster, Call.MANUAL if command == "claim" else Call.INCREASE_SIZE)
+    cluster.create_pod("backup")
+    cluster.create_pdb("backup", {"app": "backup"})
+    cli(command, "m", "--for", "1m")
+    assert_left_to_autoscaler(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_cluster_autoscaler_gets_no_machine_that_is_empty_or_forced_off(cluster, cli, is_forced):
+    add_autoscaled_machine(cluster)
+    if is_forced:
+        cluster.create_pod("backup")
+    assert "m is off" in cli("unclaim", "m", "--wait", *["--force"] * is_forced)
