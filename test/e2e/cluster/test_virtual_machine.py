@@ -84,7 +84,11 @@ def ipmi_flags(bmc):
 
 def wait_until_off(pool, guest):
     """Wait until the operator reports the guest as off, and return QEMU's state."""
-    guest.cluster.until("the slot is off and unclaimed", lambda: not pool.claims(guest) and pool.phase(guest) == "off")
+
+    def is_unclaimed():  # A claim that another one has replaced stays for its TTL.
+        return all(claim.get("status", {}).get("reason") == "Superseded" for claim in pool.claims(guest))
+
+    guest.cluster.until("the slot is off and unclaimed", lambda: is_unclaimed() and pool.phase(guest) == "off")
     return qemu_state()
 
 
@@ -193,7 +197,7 @@ def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, c
     )
     assert qemu_state() == "running"
     cluster.until("the idle release is cancelled", lambda: not guest.node()["spec"].get("unschedulable"))
-    assert "inhibitor" in installation.command("explain", guest.name)
+    cluster.until("explain names the inhibitor", lambda: "inhibitor" in installation.command("explain", guest.name))
 
     workload.scale(1)
     assert list(workload.running().values()) == [guest.node_name]
