@@ -42,7 +42,7 @@ class Need(NamedTuple):
 
 
 def find_need(actor: Actor, slot: Node) -> Need | None:
-    """Return what keeps the machine on after its claim is released, or None if it is powered off."""
+    """Return what keeps the machine on after its claim is released, or None if nothing does."""
     group, now = find_pool(actor.client, slot), actor.clock.now()
     schedules, lookup = list_slot_schedules(actor.client, slot), SlotSchedules(ScheduleStateCache())
     is_withheld = slot.spec.paused or find_keep_off(slot, now) or why_claim_rejected(slot, group)

@@ -147,7 +147,7 @@ def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
 def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
     """Return whether a new claim may take over the machine, which is booting or can accept pods."""
     takeover = Takeover(inputs.slot, inputs.claims)
-    is_offered = takeover.allows() and not (takeover.is_wakeable or takeover.is_down)  # These need a startup.
+    is_offered = takeover.allows() and not (takeover.is_wakeable or takeover.needs_new_startup)
     if not any(claim.active for claim in inputs.claims):
         is_offered = is_offered or bool(unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims))
     if inputs.group is None or not is_offered:

@@ -144,7 +144,7 @@ class Takeover:
         claim, is_user = self.claim, source is MANUAL
         if claim is not None and claim.wants_machine:
             yields_to_users = source_of(claim).yields_to_users or awaits_power_test(claim)
-            return source_of(claim).is_background or self.is_down or (is_user and yields_to_users)
+            return source_of(claim).is_background or self.needs_new_startup or (is_user and yields_to_users)
         may_run = self._is_running or self.is_wakeable
         if not (claim and claim.active) and not (may_run and self._is_unclaimed_shutdown):
             return False
@@ -152,7 +152,7 @@ class Takeover:
         return is_user if taker is USER else taker is not NONE
 
     @property
-    def is_down(self) -> bool:
+    def needs_new_startup(self) -> bool:
         """Whether a machine with an idle timeout has lost its heartbeat, and a successor's startup can do no harm."""
         claim = self.claim
         if claim is None or not claim.wants_machine or not source_of(claim).released_when_idle:
@@ -208,7 +208,8 @@ class Takeover:
             return None
         ready_since = ready.last_transition_time
         if is_far_ahead(ready_since, now) or self._was_used_since(sent_at):
-            ready_since = None  # Otherwise each wake of a machine that a failing script suspends would have to wait.
+            # A script can suspend the machine and still fail. Counting from Ready would then delay every wake.
+            ready_since = None
         device_delay = delayed_stop_seconds(self.slot.spec.power, node.metadata.labels.get(names.LABEL_ARCH, ""))
         return max(
             max(sent_at, ready_since or sent_at) + timedelta(seconds=settings.take_back_wait),
@@ -248,8 +249,8 @@ class Takeover:
     def _is_unclaimed_shutdown(self) -> bool:
         """Whether a shutdown has begun for a machine without an active claim.
 
-        An earlier successor could prevent an adoption or a reclaim. The drain after a failed boot does not count,
-        because its power cycle is the retry.
+        Before the shutdown begins, a successor could prevent an adoption or a reclaim. The drain after a failed boot
+        does not count, because its power cycle is the retry.
         """
         record, claim, power_on = self._record, self.claim, PowerOnRecord.read(self.slot)
         if record.claim_uid != (claim.uid if claim else "") or (power_on and power_on.state is PowerOnState.BY_OWNER):

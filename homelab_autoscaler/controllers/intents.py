@@ -52,7 +52,10 @@ def _autoscaler_successor(is_autoscaler_connected: Callable[[Group], bool], inpu
 
 
 def _is_offered_to_autoscaler(snapshot: SlotSnapshot) -> bool:
-    """Return whether a power cut, a rollout, a keep-off, a user's request or, if allowed, a window has ended."""
+    """Return whether Cluster Autoscaler may take the machine over.
+
+    It may after a power cut, a rollout, a keep-off or a user's request. After a window, the schedule must allow it.
+    """
     claim = snapshot.owning_claim
     if snapshot.unclaimed_since_resume:
         return True

@@ -73,7 +73,7 @@ class Candidate:
     """A slot and its state. `claim` requests its machine, and `obstacle` is why it cannot be claimed.
 
     `shutdown` is the shutdown that has to end first. The machine is ranked as if it were off already.
-    `is_down` means that the machine has to be woken although it has a claim.
+    `needs_new_startup` means that the machine has to be woken although it has a claim.
     """
 
     slot: Node
@@ -82,7 +82,7 @@ class Candidate:
     obstacle: Rejection | None
     rank: SlotRank
     shutdown: ShutdownWait | None
-    is_down: bool
+    needs_new_startup: bool
 
 
 class Candidates:
@@ -105,8 +105,10 @@ class Candidates:
             assert inputs.group is not None  # The slot was found through its Group.
             is_running = is_ready_for_handover(inputs) or self._is_returned(inputs)
             is_empty = all(pod.state.phase == "Pending" for pod in self.workloads_on(slot))
-            is_down = is_down_while_idle(Takeover(slot, inputs.claims), inputs.group, inputs.node, is_empty=is_empty)
-            ignored = IGNORED_IN_HANDOVER if is_running or is_down else frozenset()
+            needs_new_startup = is_down_while_idle(
+                Takeover(slot, inputs.claims), inputs.group, inputs.node, is_empty=is_empty
+            )
+            ignored = IGNORED_IN_HANDOVER if is_running or needs_new_startup else frozenset()
             rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
             if shutdown := self._find_shutdown(inputs, ignored):
                 is_running, ignored = False, ENDED_BY_SHUTDOWN
@@ -121,7 +123,7 @@ class Candidates:
                 obstacle=obstacle,
                 rank=rank,
                 shutdown=shutdown,
-                is_down=is_down,
+                needs_new_startup=needs_new_startup,
             )
         return self._candidates[key_of(slot)]
 
@@ -150,7 +152,7 @@ class Candidates:
         if claim.phase is not ClaimPhase.READY:
             return self._why_not_ready_soon(entry, claim, node)
         if observed_power(node) is not PowerState.ON:
-            return entry.obstacle if entry.is_down else _unavailable("is not responding")
+            return entry.obstacle if entry.needs_new_startup else _unavailable("is not responding")
         until = settled_at(self._view, claim, self._settings, self._now)
         self.recheck(until)
         return None if until is not None and self._now < until else _ALREADY_ON

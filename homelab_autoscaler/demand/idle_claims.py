@@ -50,7 +50,7 @@ def is_down_while_idle(
     The machine may only be disconnected, and a failed wake ends in a shutdown. So its idle timeout must be running, or
     no pod may have started on it (`is_empty`). A foreign cordon suggests that the machine is down for repairs.
     """
-    if takeover.claim is None or not takeover.is_down or observed_power(node) is PowerState.ON:
+    if takeover.claim is None or not takeover.needs_new_startup or observed_power(node) is PowerState.ON:
         return False
     is_idle = is_empty or release_due_at(takeover.claim, group) is not None
     return is_idle and not (node and has_foreign_cordon(node))

@@ -214,14 +214,14 @@ class WakePlanner:
     def _pods_of_down_machines(self) -> Iterator[tuple[str, list[PodSummary]]]:
         """Yield each machine that has to be woken although it has a claim, with the pods that wait for it."""
         for name, slot in self._slots_by_name.items():
-            if not Takeover(slot, self._view.claims_of(slot)).is_down:
+            if not Takeover(slot, self._view.claims_of(slot)).needs_new_startup:
                 continue
             entry, placed = self._candidates.of(slot), self._choice.placed
             pods = [e.pod for e in self._pending if placed.get(e.pod.key) == name and self._is_in_scope(e.pod)]
             # The scheduler keeps using a Node until its heartbeat expires.
             if entry.claim and release_due_at(entry.claim, entry.group) is None:
                 pods += self._candidates.workloads_on(slot)
-            if pods and entry.is_down and not entry.obstacle:
+            if pods and entry.needs_new_startup and not entry.obstacle:
                 yield name, pods
 
     def _add_wake(self, plan: WakePlan, entry: Candidate, request: ClaimRequest, pods: Sequence[PodSummary]) -> None:
@@ -236,7 +236,7 @@ class WakePlanner:
         """Add claims up to the pool's `minSize`, or cancel the claims above it that no pod needs."""
         slots, planned = self._view.slots_of(group), {key_of(wake.slot) for wake in plan.wakes}
         minimum = 0 if group.uses_cluster_autoscaler else group.spec.min_size
-        added = sum(key_of(slot) in planned and not self._candidates.of(slot).is_down for slot in slots)
+        added = sum(key_of(slot) in planned and not self._candidates.of(slot).needs_new_startup for slot in slots)
         surplus = self._size(group) + added - minimum
         if surplus < 0:
             others = (self._candidates.of(slot) for slot in slots if key_of(slot) not in planned)
