@@ -20,7 +20,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim, reclaim
-from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.slot.power_test import PowerTest
@@ -253,7 +253,7 @@ class Household(Homelab):
         return self._last_command
 
     def reclaim(self, computer: Computer) -> str:
-        if not computer.is_up or not self._cli("reclaim", computer):
+        if not computer.is_up or not self._cli("reclaim", computer, "--yes"):
             return ""
         computer.reclaimed, computer.claimed_until = True, 0
         return self._last_command
@@ -310,6 +310,8 @@ class Household(Homelab):
                 CliRunner().invoke(_APPS[command], [computer.name, *flags], catch_exceptions=False)
             except _Cancelled:
                 self.counts["cancelled waits"] += 1
+            except UsageError:
+                raise  # The action could never succeed.
             except (ActionError, CommandError) as error:
                 self._last_command += f": {str(error)[:150]}"
                 return str(error).startswith(f"{computer.name} is not ")  # Only the wait failed.
