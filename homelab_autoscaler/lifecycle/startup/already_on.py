@@ -20,6 +20,7 @@ from homelab_api.v2alpha1 import NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockHeldError
+from homelab_autoscaler.lifecycle.power_on import kept_on_until
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
@@ -80,6 +81,8 @@ def _is_history_known(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         return True  # The operator has sent no power command since then.
     if snapshot.claimed_during_return_grace(claim):
         return True  # No power command is sent during a reclaim.
+    if snapshot.power_on_record and kept_on_until(snapshot, snapshot.power_on_record):
+        return True  # Nor during `manualPowerOn.keepFor`.
     others = (other for other in snapshot.claims if other.uid != claim.uid)
     is_handover = claim.is_successor or unclaimed_since_resume(snapshot.slot, snapshot.group, others)
     is_followed = is_handover or snapshot.takeover.refused_at or _has_replaced_claim(snapshot)

@@ -18,6 +18,7 @@ from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.power_test import PowerTest
 
 pytestmark = pytest.mark.faults
@@ -500,3 +501,13 @@ def test_pod_that_is_created_again_without_a_controller_is_evicted_once(cluster)
         cluster.create_pod("static")
         cluster.run(10)
         assert (cluster.get(Pod, "static") is None) == is_evicted
+
+
+@pytest.mark.exhaustive
+def test_user_gets_a_machine_that_was_powered_on_manually_during_its_keep_off(cluster):
+    add_machine(cluster, manualPowerOn={"keepFor": "2h"})
+    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    cluster.press_power_button()
+    cluster.run(30)
+    request_by_user(cluster)
+    assert_taken_back(cluster)
