@@ -113,7 +113,7 @@ class Settings(BaseModel):
     """Time until a stopped Job's pod is force-deleted."""
     forced_pod_wait: Seconds = 30.0
     """Time for deleted pods to exit after a drain timeout."""
-    device_pause: Seconds = 5.0
+    device_pause: Seconds = 3.0
     """Minimum pause between Jobs for the same power device."""
     probe_after: Annotated[SecondsOrOff, COMMON] = 300.0
     """Interval between queries of a power device. 0 queries only on request."""

@@ -195,7 +195,7 @@ def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, configured_with, act
 
 
 @pytest.mark.exhaustive
-def test_jobs_for_same_device_are_five_seconds_apart(redfish_cluster):
+def test_jobs_for_same_device_are_three_seconds_apart(redfish_cluster):
     redfish_cluster.add_machine("n", slot=redfish_slot_spec("n"))
     redfish_cluster.create_claim("m")
     redfish_cluster.until("ended", lambda: any(job.finished for job in redfish_cluster.jobs()), within=60, step=0.5)
@@ -206,7 +206,7 @@ def test_jobs_for_same_device_are_five_seconds_apart(redfish_cluster):
         within=60,
     )
     first, second = sorted(redfish_cluster.jobs(), key=lambda job: job.name)
-    assert 5 <= (second.status.start_time - first.status.completion_time).total_seconds() <= 7
+    assert 3 <= (second.status.start_time - first.status.completion_time).total_seconds() <= 5
 
 
 def power_condition(cluster):

@@ -241,7 +241,7 @@ def check_device_cooling_down(cluster, operation):
     cluster.until("the other Job ends", lambda: any(job.finished for job in cluster.jobs() if other.name in job.name))
     before = unsuspended_jobs(cluster, operation)
     trigger()
-    cluster.run(2)
+    cluster.run(1)
     assert unsuspended_jobs(cluster, operation) == before
     cluster.until("the pause ends", lambda: unsuspended_jobs(cluster, operation) != before, within=10)
 

@@ -266,17 +266,17 @@ def test_startup_job_is_recreated_if_slot_changes_before_unsuspend(cluster):
 
 
 @pytest.mark.exhaustive
-def test_startup_job_waits_five_seconds_after_last_job_on_same_bmc(cluster):
+def test_startup_job_waits_three_seconds_after_last_job_on_same_bmc(cluster):
     for name in ("m", "n"):
         cluster.add_machine(name, slot=redfish_slot_spec(name))
     cluster.create_claim("m")
     cluster.until("finished", lambda: any(job.finished for job in cluster.jobs()))
     claim = cluster.create_claim("n")
-    cluster.run(2)
+    cluster.run(1)
     assert cluster.refetch(claim).status.power_requested_at is None
     cluster.run(5)
     first, second = cluster.jobs()
-    assert (second.status.start_time - first.status.completion_time).total_seconds() == 5
+    assert (second.status.start_time - first.status.completion_time).total_seconds() == 3
     assert event_messages(cluster, "ScaleUpDeferred") == []
 
 
