@@ -10,6 +10,7 @@ import math
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
 from homelab_api.meta import parse_duration
 from homelab_simulation.machines.spec import Power
 from kube_sandbox.apimachinery import objects
@@ -150,7 +151,7 @@ class Judge:
         if workload not in computer.workloads:
             return
         if is_gone or objects.is_deleting(pod):
-            self.evictions[workload] += before is not None and computer.is_reachable
+            self.evictions[workload] += before is not None and computer.is_reachable and not self._is_ejecting()
             if self.evictions[workload] > _MAX_EVICTIONS:
                 self._report("rule 2", f"has a drain that keeps evicting the replacements of {workload}")
         elif objects.status(pod).get("phase") == "Succeeded":
@@ -160,6 +161,11 @@ class Judge:
             is_newly_bound = "nodeName" in pod["spec"] and "nodeName" not in (before or pod)["spec"]
             if is_newly_bound and computer.has_power_off and not _ignores_cordon(pod):
                 self._report("rule 0", f"got pod {name} after it had received its power-off")
+
+    def _is_ejecting(self) -> bool:
+        """Return whether a reclaim removes the pods. Unlike a drain, it must remove every replacement too."""
+        taints = (self._node["spec"].get("taints") if self._node else None) or ()
+        return any(taint["key"] == names.TAINT_RECLAIMED for taint in taints)
 
     def _report(self, rule: str, text: str) -> None:
         self.violations.setdefault(rule, (self._cluster.time.now(), f"{rule}: {self._computer.name} {text}"))
