@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.power.driver import Driver
 
-POLL_INTERVAL: Final = 2.0
+POLL_INTERVAL: Final = 3.0
 """Maximum number of seconds between two polls. The first polls are faster."""
 _FIRST_POLL_INTERVAL: Final = 0.5
 INITIAL_READ_TIMEOUT: Final = 30.0
