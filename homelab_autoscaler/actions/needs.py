@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.actions.lookup import find_pool, list_slot_schedules
+from homelab_autoscaler.actions.pods import pods_to_evict
 from homelab_autoscaler.claim.sources import AUTOSCALER, SCHEDULE, WAKE_ON_DEMAND, is_in_target
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.idle import stored_needing_pod
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.usage import Usage
-from homelab_autoscaler.lifecycle.shutdown.eviction import list_unfinished_pods, needs_eviction
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -66,13 +66,14 @@ def find_need(actor: Actor, slot: Node) -> Need | None:
 
 
 def _find_autoscaler_need(actor: Actor, slot: Node) -> Need | None:
-    """Return the need of any pod on the machine. Only Cluster Autoscaler decides whether such a pod can move."""
+    """Return the first pod on the machine as a need. Only Cluster Autoscaler decides whether the pod can move."""
     try:
-        pods, _ = list_unfinished_pods(actor.client, slot.spec.kubernetes_node_name)
+        pods = pods_to_evict(actor, slot).names
     except ApiError:
+        pods = None
+    if pods is None:
         return Need(AUTOSCALER, "a pod", is_certain=False)
-    key = min((f"{pod.namespace}/{pod.name}" for pod in pods if needs_eviction(pod)), default="")
-    return Need(AUTOSCALER, f"pod {key}", key) if key else None
+    return Need(AUTOSCALER, f"pod {pods[0]}", pods[0]) if pods else None
 
 
 def _find_needing_pod(actor: Actor, slot: Node, group: Group) -> str:
