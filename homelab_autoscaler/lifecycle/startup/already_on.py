@@ -81,11 +81,10 @@ def _is_history_known(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         return True  # The operator has sent no power command since then.
     if snapshot.claimed_during_return_grace(claim):
         return True  # No power command is sent during a reclaim.
-    if snapshot.power_on_record and kept_on_until(snapshot, snapshot.power_on_record):
-        return True  # Nor during `manualPowerOn.keepFor`.
     others = (other for other in snapshot.claims if other.uid != claim.uid)
     is_handover = claim.is_successor or unclaimed_since_resume(snapshot.slot, snapshot.group, others)
-    is_followed = is_handover or snapshot.takeover.refused_at or _has_replaced_claim(snapshot)
+    is_kept_on = snapshot.power_on_record and kept_on_until(snapshot, snapshot.power_on_record)
+    is_followed = is_handover or is_kept_on or snapshot.takeover.refused_at or _has_replaced_claim(snapshot)
     return bool(is_followed) and not snapshot.shutdown_record.in_progress
 
 
