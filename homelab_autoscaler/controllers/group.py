@@ -123,6 +123,8 @@ class GroupReconciler:
         merged = merge_conditions(group.status.conditions, changes, self._deps.clock.now())
         if not group.uses_cluster_autoscaler:
             merged = without_conditions(merged, *_AUTOSCALER_CONDITIONS)
+        elif self._deps.options.autoscaler_calls is None:
+            merged = without_conditions(merged, GroupCondition.AUTOSCALER_CONNECTED)
         if merged != group.status.conditions:
             status["conditions"] = [entry.to_json() for entry in merged]
         if group.status.observed_generation != group.metadata.generation:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import Group, Reason
 from homelab_autoscaler.claim.sources import MANUAL, ROLLOUT, SCHEDULE, source_of
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.demand.idle import demand_intent_from_status
+from homelab_autoscaler.demand.idle import demand_intent_from_status, has_time_to_recover
 from homelab_autoscaler.demand.rollout.intent import rollout_intent
 from homelab_autoscaler.lifecycle.intent import Intent, IntentRow
 from homelab_autoscaler.lifecycle.slot_objects import is_on_demand_outside_windows
@@ -47,8 +47,18 @@ def intent_table(
 
 def _autoscaler_successor(is_autoscaler_connected: Callable[[Group], bool], inputs: IntentInput) -> Intent:
     """Leave a busy machine to Cluster Autoscaler, which would otherwise boot it again for the evicted pods."""
-    may_hand_over = _is_offered_to_autoscaler(inputs.snapshot)
-    return Intent(successor=autoscaler_request(is_autoscaler_connected, inputs) if may_hand_over else None)
+    snapshot = inputs.snapshot
+    if not _is_offered_to_autoscaler(snapshot):
+        return Intent()
+    must_keep_pods = _has_user_request_ended(snapshot) and has_time_to_recover(snapshot, inputs.settings)
+    return Intent(successor=autoscaler_request(is_autoscaler_connected, inputs, must_keep_pods=must_keep_pods))
+
+
+def _has_user_request_ended(snapshot: SlotSnapshot) -> bool:
+    claim = snapshot.owning_claim
+    return (
+        claim is not None and claim.deleting and (source_of(claim) is MANUAL or end_reason(claim) is Reason.UNCLAIMED)
+    )
 
 
 def _is_offered_to_autoscaler(snapshot: SlotSnapshot) -> bool:
@@ -63,5 +73,5 @@ def _is_offered_to_autoscaler(snapshot: SlotSnapshot) -> bool:
         return False
     source = source_of(claim)
     is_after_window = source is SCHEDULE and is_on_demand_outside_windows(snapshot.schedules)
-    is_after_user = source is MANUAL or end_reason(claim) in {Reason.KEPT_OFF, Reason.UNCLAIMED}
+    is_after_user = _has_user_request_ended(snapshot) or end_reason(claim) is Reason.KEPT_OFF
     return source is ROLLOUT or (claim.deleting and (is_after_window or is_after_user))

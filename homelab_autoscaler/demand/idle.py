@@ -159,7 +159,7 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
         return False
     if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):
         return False
-    if snapshot.gate_blocker(node) and not _has_time_to_recover(snapshot, settings):
+    if snapshot.gate_blocker(node) and not has_time_to_recover(snapshot, settings):
         return False
     return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
 
@@ -178,7 +178,7 @@ def _is_left_on_by_expiry(snapshot: SlotSnapshot) -> bool:
     return is_recent and snapshot.takeover.stage is not Stage.MAYBE_SENT
 
 
-def _has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
+def has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the shutdown still waits for an unusable Node: for a day, or one boot window without a kubelet."""
     claim = snapshot.owning_claim
     if not (claim and claim.active) and not _is_left_on_by_expiry(snapshot):

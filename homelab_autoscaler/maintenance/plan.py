@@ -97,16 +97,22 @@ def wake_intent(inputs: IntentInput) -> Intent:
     return Intent(request=ClaimRequest(MAINTENANCE, group.spec.max_node_provision_time) if is_first else None)
 
 
-def autoscaler_request(is_connected: Callable[[Group], bool], inputs: IntentInput) -> ClaimRequest | None:
-    """Leave a machine that still runs pods to Cluster Autoscaler, which knows whether they fit elsewhere."""
+def autoscaler_request(
+    is_connected: Callable[[Group], bool], inputs: IntentInput, *, must_keep_pods: bool = False
+) -> ClaimRequest | None:
+    """Leave a machine that still runs pods to Cluster Autoscaler, which knows whether they fit elsewhere.
+
+    With `must_keep_pods`, the request ignores the pool's `maxSize`, and waits for an unusable Node to recover.
+    """
     snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
-    if group is None or group.spec.wake_on_demand or not is_connected(group):
+    if group is None or group.spec.wake_on_demand or not is_connected(group) or snapshot.node is None:
         return None
-    if snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+    is_unusable = snapshot.gate_blocker(snapshot.node) is not None
+    if not must_keep_pods and (is_unusable or _is_at_max_size(operator.pool_snapshots(group))):
         return None
-    if _is_at_max_size(operator.pool_snapshots(group)) or operator.is_node_empty(snapshot.node_name):
+    if operator.is_node_empty(snapshot.node_name):
         return None
-    return ClaimRequest(AUTOSCALER, group.spec.max_node_provision_time)
+    return ClaimRequest(AUTOSCALER, group.spec.max_node_provision_time, waits_for_node=is_unusable)
 
 
 def plan_wakes(snapshots: Sequence[SlotSnapshot], settings: Settings) -> dict[str, NextWake]:

@@ -245,3 +245,40 @@ def test_cluster_autoscaler_gets_no_machine_that_is_empty_or_forced_off(cluster,
     if is_forced:
         cluster.create_pod("backup")
     assert "m is off" in cli("unclaim", "m", "--wait", *["--force"] * is_forced)
+
+
+@pytest.mark.exhaustive
+def test_unclaim_keeps_the_pods_of_a_machine_that_was_claimed_beyond_max_size(cluster, cli):
+    add_autoscaled_machine(cluster)
+    cluster.apply_group(maxSize=0)
+    cluster.create_pod("backup")
+    assert "stays on for pod lab/backup" in cli("unclaim", "m")
+    assert_left_to_autoscaler(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("recovers", [True, False])
+def test_unclaim_waits_for_an_unusable_node_until_it_recovers_or_its_pods_end(cluster, cli, recovers):
+    add_autoscaled_machine(cluster)
+    cluster.create_pod("backup")
+    cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False)
+    cluster.run(15)
+    assert "stays on for pod lab/backup" in cli("unclaim", "m")
+    cluster.run(60)
+    assert "pods still need the machine" in cluster.condition(cluster.slot(), "Waiting").message
+    if recovers:
+        cluster.simulated_machine("m").kubelet.agent.set_ready(ready=True)
+        assert_left_to_autoscaler(cluster)
+    else:
+        cluster.client.delete(Pod, "backup", NAMESPACE, grace_period=0)
+        cluster.until("off", lambda: cluster.power() == "off", within=60)
+
+
+@pytest.mark.exhaustive
+def test_unclaim_does_not_count_on_cluster_autoscaler_after_the_provider_is_disabled(cluster, cli):
+    add_autoscaled_machine(cluster)
+    cluster.create_pod("backup")
+    cluster.assembly = replace(cluster.assembly, autoscaler_calls=None)
+    cluster.restart()
+    cluster.run(2)
+    assert "stays on" not in cli("unclaim", "m")
