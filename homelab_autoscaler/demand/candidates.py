@@ -64,6 +64,8 @@ _OBSTACLE_TEXTS: Final = {
 }
 """Replaces the messages that name other objects."""
 _BLOCKERS: Final = frozenset({ObstacleKind.RECLAIMED, ObstacleKind.KEPT_OFF, ObstacleKind.POWER_CUT})
+_POWER_ON_OBSTACLES: Final = frozenset({ObstacleKind.EXHAUSTED, ObstacleKind.KUBELET_ALIVE})
+"""These only prevent a power-on, which a running machine does not need."""
 _FAILED_BOOT_COST: Final = Decimal(10**9)
 """Added to the cost of a machine whose last boot has just failed, so that the other machines are tried first."""
 
@@ -98,15 +100,18 @@ class Candidates:
         self._schedules = SlotSchedules(ScheduleStateCache())
         self._candidates: dict[str, Candidate] = {}
 
-    def of(self, slot: Node) -> Candidate:
-        """Return the state of a slot for pending pods."""
+    def of(self, slot: Node, *, is_running: bool = False) -> Candidate:
+        """Return the state of a slot for pending pods. The first call for a slot decides it."""
         if key_of(slot) not in self._candidates:
             inputs = self._view.availability(slot)
             assert inputs.group is not None  # The slot was found through its Group.
-            is_running = is_ready_for_handover(inputs) or self._is_returned(inputs)
+            is_running = is_running or is_ready_for_handover(inputs) or self._is_returned(inputs)
             is_empty = all(pod.state.phase == "Pending" for pod in self.workloads_on(slot))
             needs_new_startup = is_down_while_idle(
-                Takeover(slot, inputs.claims), inputs.group, inputs.node, is_empty=is_empty
+                Takeover(slot, inputs.claims),
+                inputs.group,
+                inputs.node,
+                ignore_pods=is_empty or self._may_have_suspended_late(slot),
             )
             ignored = IGNORED_IN_HANDOVER if is_running or needs_new_startup else frozenset()
             rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
@@ -200,6 +205,13 @@ class Candidates:
         self.recheck(shutdown.until)
         return shutdown
 
+    def _may_have_suspended_late(self, slot: Node) -> bool:
+        """Return whether the last suspend command is recent. A network outage may have been mistaken for the resume."""
+        record = ShutdownRecord.read(slot)
+        if not (slot.spec.power and slot.spec.power.sleep) or record.ended_at is None or record.sent_no_command:
+            return False
+        return self._now < record.ended_at + timedelta(seconds=self._settings.take_back_wait)
+
     def _is_returned(self, inputs: AvailabilityInput) -> bool:
         """Return whether the owner has returned the machine, which stays on for a while in case it is needed."""
         until, is_on = return_grace_end(inputs.slot), observed_power(inputs.node) is PowerState.ON
@@ -215,7 +227,7 @@ class Candidates:
         if blocker := self._find_blocker(inputs, group):
             return blocker
         for obstacle in find_obstacles(inputs, now, self._settings):
-            if obstacle.kind not in ignored:
+            if obstacle.kind not in ignored and not (is_running and obstacle.kind in _POWER_ON_OBSTACLES):
                 self.recheck(obstacle.until)
                 return _unavailable(_OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}"))
         return self._find_wait(slot, is_running=is_running)

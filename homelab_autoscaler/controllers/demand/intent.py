@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -12,16 +13,20 @@ from homelab_autoscaler.demand.idle import plan_releases, pod_successor, stays_o
 from homelab_autoscaler.demand.idle_claims import is_candidate
 from homelab_autoscaler.demand.plan import WakePlanner, min_size_request
 from homelab_autoscaler.demand.usage import Usage
+from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.intent import Intent
 from homelab_autoscaler.runtime import IncompleteListError
+from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
     from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.demand.trigger import Trigger
     from homelab_autoscaler.lifecycle.intent import IntentInput
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _UNKNOWN_PODS: Final = "the pods on its node"
+_TAINT_WAIT: Final = timedelta(minutes=5)
 
 
 class DemandIntent:
@@ -42,7 +47,7 @@ class DemandIntent:
         snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
         if claim is not None and is_candidate(claim, snapshot.group):
             return self._idle_release(inputs, claim.uid)
-        successor = _keep_min_size(inputs) or self._continue_boot(inputs)
+        successor = _keep_min_size(inputs) or self._keep_for_pending_pods(inputs)
         if successor is None and stays_on_for_pods(snapshot, inputs.settings):
             successor = pod_successor(snapshot, self._find_requester(inputs))
         return Intent(request=self.planned.get(key_of(snapshot.slot)), successor=successor)
@@ -55,13 +60,16 @@ class DemandIntent:
         # Pods do not trigger a reconcile of the slot.
         return Intent(release=release, recheck_at=now + timedelta(seconds=inputs.settings.retry_interval))
 
-    def _continue_boot(self, inputs: IntentInput) -> ClaimRequest | None:
-        """Request a machine that is released during its boot, if it would otherwise be woken again."""
+    def _keep_for_pending_pods(self, inputs: IntentInput) -> ClaimRequest | None:
+        """Request a machine whose claim ended before it was ready, if it would otherwise be woken again."""
         snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-        if claim is None or not has_ended_during_boot(claim) or (view := self.workloads.view()) is None:
+        is_up = _is_up_after_failed_boot(inputs)
+        if not (is_up or (claim and has_ended_during_boot(claim))) or (view := self.workloads.view()) is None:
             return None
-        wakes = WakePlanner(view, self._trigger, inputs.settings, snapshot.now).plan().wakes
-        return next((wake.request for wake in wakes if wake.slot.uid == snapshot.slot.uid), None)
+        planner = WakePlanner(view, self._trigger, inputs.settings, snapshot.now)
+        wakes = planner.plan(running=snapshot.slot if is_up else None).wakes
+        request = next((wake.request for wake in wakes if wake.slot.uid == snapshot.slot.uid), None)
+        return request and replace(request, waits_for_node=is_up and _is_unusable(snapshot))
 
     def _find_requester(self, inputs: IntentInput) -> str:
         """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
@@ -79,13 +87,33 @@ class DemandIntent:
         return blocking_pods[0].pod.requester if blocking_pods else ""
 
 
+def _is_unusable(snapshot: SlotSnapshot) -> bool:
+    return snapshot.node is None or snapshot.gate_blocker(snapshot.node) is not None
+
+
+def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
+    """Return whether a machine that failed to boot is running now, for example because a user pressed its button."""
+    snapshot, last = inputs.snapshot, inputs.snapshot.slot.status.last_claim
+    if last is None or last.last_failure_at is None or any(claim.active for claim in snapshot.claims):
+        return False
+    ready = snapshot.node_ready_condition
+    if ready is None or not snapshot.is_kubelet_running:
+        return False
+    # A node keeps some taints for a while after it reports Ready.
+    up_for = abs(snapshot.now - (ready.last_transition_time or last.last_failure_at))
+    if _is_unusable(snapshot) and up_for > _TAINT_WAIT:
+        return False
+    state = power_on.current_record(snapshot, inputs.settings).state
+    return state is PowerOnState.BY_USER or (state is not PowerOnState.BY_OWNER and snapshot.takeover.allows())
+
+
 def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:
     """Request a running machine whose claim ends, if the pool would otherwise fall below its `minSize`."""
     snapshot, group, claim = inputs.snapshot, inputs.snapshot.group, inputs.snapshot.owning_claim
     if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
         return None
     may_hand_over = (claim is not None and claim.active) or stays_on_for_pods(snapshot, inputs.settings)
-    if not may_hand_over or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+    if not may_hand_over or _is_unusable(snapshot):
         return None
     in_target = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
     return min_size_request(group) if len(in_target - {snapshot.slot.name}) < group.spec.min_size else None

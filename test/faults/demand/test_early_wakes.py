@@ -10,6 +10,7 @@ from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Group, Reason
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
@@ -364,3 +365,85 @@ def test_failed_wake_of_an_idle_machine_is_tried_again(cluster, card):
     cluster.run(300)
     card.drops_packets = False
     cluster.until("scheduled", lambda: scheduled_on(cluster), within=300, step=10)
+
+
+def wait_until_all_wakes_have_failed(cluster):
+    def has_given_up():
+        return is_exhausted(cluster.slot().status.last_claim, cluster.time.now(), cluster.settings)
+
+    create_pending_pod(cluster.client, "p")
+    cluster.until("the last attempt", has_given_up, within=3600, step=30)
+
+
+@exhaustive
+@pytest.mark.parametrize(("delay", "is_needed"), [(0, True), (1500, True), (0, False)])
+def test_machine_that_a_user_boots_after_failed_wakes_stays_on_only_for_a_waiting_pod(cluster, card, delay, is_needed):
+    shut_down_manually(cluster, wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None})
+    cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.UNREACHABLE, result=PowerResult())
+    card.drops_packets = True
+    wait_for_heartbeat_to_expire(cluster)
+    wait_until_all_wakes_have_failed(cluster)
+    if not is_needed:
+        cluster.client.delete(Pod, "p", NAMESPACE, grace_period=0)
+    cluster.run(delay)
+    cluster.set_power_script("off", "m", result=PowerResult(power_state="off"))
+    cluster.press_power_button()
+    cluster.run(60)
+    assert cluster.commands() == ONE_POWER_CYCLE + ([] if is_needed else ["off"])
+    assert not is_needed or scheduled_on(cluster)
+
+
+@exhaustive
+@pytest.mark.parametrize("node_objects", ["Delete", "Keep"])
+@pytest.mark.parametrize("has_owner", [False, True])
+def test_waiting_pod_gets_a_machine_with_a_broken_startup_unless_its_owner_boots_it(cluster, node_objects, has_owner):
+    make_idle(cluster, {"killIfCommands": ["game"] * has_owner}, idle_timeout="30s", node_objects=node_objects)
+    cluster.until("no claim", lambda: not cluster.claims(), step=10)
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    wait_until_all_wakes_have_failed(cluster)
+    cluster.run(600)
+    cluster.press_power_button()
+    cluster.run(60)
+    assert (cluster.power(), any(claim.phase == "ready" for claim in cluster.claims())) == ("up", not has_owner)
+    assert has_owner or scheduled_on(cluster)
+
+
+@exhaustive
+def test_machine_that_a_user_boots_after_failed_wakes_is_powered_off_if_it_stays_unusable(cluster):
+    make_idle(cluster, {}, idle_timeout="30s", node_objects="Keep")
+    cluster.until("no claim", lambda: not cluster.claims(), step=10)
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    wait_until_all_wakes_have_failed(cluster)
+    cluster.run(600)
+    taint = {"key": "example.com/starting", "effect": "NoSchedule"}
+    cluster.apply_group(nodeReadinessTaints=[taint])
+    cluster.set_taints(taint)
+    cluster.press_power_button()
+    cluster.run(120)
+    assert cluster.power() == "up"
+    cluster.until("off", lambda: cluster.power() == "off", within=300, step=10)
+
+
+@exhaustive
+def test_machine_that_suspends_after_an_outage_that_looked_like_its_resume_is_woken_again(cluster, card):
+    begin_shutdown(cluster, sleep="keepNode")
+    create_pending_pod(cluster.client, "p")
+    for is_disconnected in (True, False):
+        card.drops_probes = is_disconnected
+        cluster.run(6)
+    cluster.until("suspended", lambda: cluster.power() == "off", within=90)
+    cluster.until("resumed", lambda: has_returned(cluster), within=75)
+    cluster.run(600)
+    pod = cluster.get(Pod, "p")
+    assert (pod.status.phase, pod.deleting, has_returned(cluster)) == ("Running", False, True)
+
+
+@exhaustive
+def test_disconnected_machine_with_a_pod_gets_no_packets_long_after_its_last_suspend(cluster, card):
+    begin_shutdown(cluster, sleep="keepNode", stop_seconds=0)
+    create_pending_pod(cluster.client, "p")
+    cluster.run(600)
+    card.packets.clear()
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(120)
+    assert not card.packets
