@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _UNKNOWN_PODS: Final = "the pods on its node"
-_TAINT_WAIT: Final = timedelta(minutes=5)
+_NODE_STARTUP_WAIT: Final = timedelta(minutes=5)
+"""A node that has just come up is NotReady or tainted at first. Pending pods keep it on for this long."""
 
 
 class DemandIntent:
@@ -99,9 +100,8 @@ def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
     ready = snapshot.node_ready_condition
     if ready is None or not snapshot.is_kubelet_running:
         return False
-    # A node keeps some taints for a while after it reports Ready.
     up_for = abs(snapshot.now - (ready.last_transition_time or last.last_failure_at))
-    if _is_unusable(snapshot) and up_for > _TAINT_WAIT:
+    if _is_unusable(snapshot) and up_for > _NODE_STARTUP_WAIT:
         return False
     state = power_on.current_record(snapshot, inputs.settings).state
     return state is PowerOnState.BY_USER or (state is not PowerOnState.BY_OWNER and snapshot.takeover.allows())

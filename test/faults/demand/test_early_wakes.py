@@ -375,6 +375,14 @@ def wait_until_all_wakes_have_failed(cluster):
     cluster.until("the last attempt", has_given_up, within=3600, step=30)
 
 
+def break_startup_script(cluster, slot, **options):
+    make_idle(cluster, slot, idle_timeout="30s", **options)
+    cluster.until("no claim", lambda: not cluster.claims(), step=10)
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    wait_until_all_wakes_have_failed(cluster)
+    cluster.run(600)
+
+
 @exhaustive
 @pytest.mark.parametrize(("delay", "is_needed"), [(0, True), (1500, True), (0, False)])
 def test_machine_that_a_user_boots_after_failed_wakes_stays_on_only_for_a_waiting_pod(cluster, card, delay, is_needed):
@@ -397,11 +405,7 @@ def test_machine_that_a_user_boots_after_failed_wakes_stays_on_only_for_a_waitin
 @pytest.mark.parametrize("node_objects", ["Delete", "Keep"])
 @pytest.mark.parametrize("has_owner", [False, True])
 def test_waiting_pod_gets_a_machine_with_a_broken_startup_unless_its_owner_boots_it(cluster, node_objects, has_owner):
-    make_idle(cluster, {"killIfCommands": ["game"] * has_owner}, idle_timeout="30s", node_objects=node_objects)
-    cluster.until("no claim", lambda: not cluster.claims(), step=10)
-    cluster.set_power_script("on", "m", commands_sent=0, code=1)
-    wait_until_all_wakes_have_failed(cluster)
-    cluster.run(600)
+    break_startup_script(cluster, {"killIfCommands": ["game"] * has_owner}, node_objects=node_objects)
     cluster.press_power_button()
     cluster.run(60)
     assert (cluster.power(), any(claim.phase == "ready" for claim in cluster.claims())) == ("up", not has_owner)
@@ -410,11 +414,7 @@ def test_waiting_pod_gets_a_machine_with_a_broken_startup_unless_its_owner_boots
 
 @exhaustive
 def test_machine_that_a_user_boots_after_failed_wakes_is_powered_off_if_it_stays_unusable(cluster):
-    make_idle(cluster, {}, idle_timeout="30s", node_objects="Keep")
-    cluster.until("no claim", lambda: not cluster.claims(), step=10)
-    cluster.set_power_script("on", "m", commands_sent=0, code=1)
-    wait_until_all_wakes_have_failed(cluster)
-    cluster.run(600)
+    break_startup_script(cluster, {}, node_objects="Keep")
     taint = {"key": "example.com/starting", "effect": "NoSchedule"}
     cluster.apply_group(nodeReadinessTaints=[taint])
     cluster.set_taints(taint)
@@ -422,6 +422,18 @@ def test_machine_that_a_user_boots_after_failed_wakes_is_powered_off_if_it_stays
     cluster.run(120)
     assert cluster.power() == "up"
     cluster.until("off", lambda: cluster.power() == "off", within=300, step=10)
+
+
+@exhaustive
+@pytest.mark.parametrize(("seconds", "code"), [(0, 0), (20, 0), (0, 1)])
+def test_machine_that_a_user_boots_after_failed_wakes_gets_no_pod_after_its_power_off(cluster, seconds, code):
+    break_startup_script(cluster, {}, node_objects="Keep", stop_seconds=90)
+    cluster.client.delete(Pod, "p", NAMESPACE, grace_period=0)
+    cluster.set_power_script("off", "m", seconds=seconds, code=code)
+    cluster.press_power_button()
+    cluster.until("the power-off", lambda: cluster.power() == "stopping", within=60)
+    create_pending_pod(cluster.client, "p")
+    assert_cordoned_until(cluster, lambda: cluster.node().status_unknown, within=180)
 
 
 @exhaustive
@@ -439,11 +451,13 @@ def test_machine_that_suspends_after_an_outage_that_looked_like_its_resume_is_wo
 
 
 @exhaustive
-def test_disconnected_machine_with_a_pod_gets_no_packets_long_after_its_last_suspend(cluster, card):
+@pytest.mark.parametrize("is_recent", [True, False])
+def test_disconnected_machine_keeps_its_pod_and_gets_packets_only_after_a_recent_suspend(cluster, card, is_recent):
     begin_shutdown(cluster, sleep="keepNode", stop_seconds=0)
     create_pending_pod(cluster.client, "p")
-    cluster.run(600)
+    cluster.run(60 if is_recent else 600)
     card.packets.clear()
-    cluster.set_behaviour("m", kubelet_hung=True)
-    cluster.run(120)
-    assert not card.packets
+    for is_disconnected in (True, False):
+        cluster.set_behaviour("m", kubelet_hung=is_disconnected)
+        cluster.run(240)
+    assert (bool(card.packets), cluster.get(Pod, "p").deleting, has_returned(cluster)) == (is_recent, False, True)
