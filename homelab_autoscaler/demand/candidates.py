@@ -101,7 +101,7 @@ class Candidates:
         self._candidates: dict[str, Candidate] = {}
 
     def of(self, slot: Node, *, is_running: bool = False) -> Candidate:
-        """Return the state of a slot for pending pods. The first call for a slot decides it."""
+        """Return the state of a slot for pending pods. It is cached, so later calls ignore `is_running`."""
         if key_of(slot) not in self._candidates:
             inputs = self._view.availability(slot)
             assert inputs.group is not None  # The slot was found through its Group.
@@ -111,7 +111,7 @@ class Candidates:
                 Takeover(slot, inputs.claims),
                 inputs.group,
                 inputs.node,
-                ignore_pods=is_empty or self._may_have_suspended_late(slot),
+                ignore_pods=is_empty or self._is_suspend_command_recent(slot),
             )
             ignored = IGNORED_IN_HANDOVER if is_running or needs_new_startup else frozenset()
             rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
@@ -205,8 +205,8 @@ class Candidates:
         self.recheck(shutdown.until)
         return shutdown
 
-    def _may_have_suspended_late(self, slot: Node) -> bool:
-        """Return whether the last suspend command is recent. A network outage may have been mistaken for the resume."""
+    def _is_suspend_command_recent(self, slot: Node) -> bool:
+        """Return whether the last suspend may have come late. A network outage can look like a suspend and resume."""
         record = ShutdownRecord.read(slot)
         if not (slot.spec.power and slot.spec.power.sleep) or record.ended_at is None or record.sent_no_command:
             return False

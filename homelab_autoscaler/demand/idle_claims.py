@@ -48,7 +48,8 @@ def is_down_while_idle(
     """Return whether a request should wake a machine that still has its claim, as after a user's own shutdown.
 
     The machine may only be disconnected, and a failed wake ends in a shutdown. So its idle timeout must be running,
-    unless `ignore_pods` is set. A foreign cordon suggests that the machine is down for repairs.
+    unless `ignore_pods` is set because no pod has started on it, or because the operator may have just suspended it.
+    A foreign cordon suggests that the machine is down for repairs.
     """
     if takeover.claim is None or not takeover.needs_new_startup or observed_power(node) is PowerState.ON:
         return False

@@ -168,14 +168,14 @@ class WakePlanner:
             self._candidates.recheck(at)
         return waits
 
-    def plan(self, running: Node | None = None) -> WakePlan:
+    def plan(self, running_slot: Node | None = None) -> WakePlan:
         """Return what to do for all pending pods and all pools.
 
         Args:
-            running: A slot whose machine the caller knows to be running and free, although the view may not show that.
+            running_slot: A slot whose machine counts as running and unclaimed, even if the view does not show that.
         """
-        if running is not None:
-            self._candidates.of(running, is_running=True)
+        if running_slot is not None:
+            self._candidates.of(running_slot, is_running=True)
         plan, choice = WakePlan(blockers=self._choice.blockers), self._choice
         for name, pods in (*choice.wake.items(), *self._pods_of_down_machines()):
             entry = self._candidates.of(self._slots_by_name[name])

@@ -62,15 +62,15 @@ class DemandIntent:
         return Intent(release=release, recheck_at=now + timedelta(seconds=inputs.settings.retry_interval))
 
     def _keep_for_pending_pods(self, inputs: IntentInput) -> ClaimRequest | None:
-        """Request a machine whose claim ended before it was ready, if it would otherwise be woken again."""
+        """Request a machine for pending pods if its claim was released during the boot, or if the boot failed."""
         snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
         is_up = _is_up_after_failed_boot(inputs)
         if not (is_up or (claim and has_ended_during_boot(claim))) or (view := self.workloads.view()) is None:
             return None
         planner = WakePlanner(view, self._trigger, inputs.settings, snapshot.now)
-        wakes = planner.plan(running=snapshot.slot if is_up else None).wakes
+        wakes = planner.plan(running_slot=snapshot.slot if is_up else None).wakes
         request = next((wake.request for wake in wakes if wake.slot.uid == snapshot.slot.uid), None)
-        return request and replace(request, waits_for_node=is_up and _is_unusable(snapshot))
+        return replace(request, waits_for_node=is_up and _is_node_unusable(snapshot)) if request else None
 
     def _find_requester(self, inputs: IntentInput) -> str:
         """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
@@ -88,7 +88,7 @@ class DemandIntent:
         return blocking_pods[0].pod.requester if blocking_pods else ""
 
 
-def _is_unusable(snapshot: SlotSnapshot) -> bool:
+def _is_node_unusable(snapshot: SlotSnapshot) -> bool:
     return snapshot.node is None or snapshot.gate_blocker(snapshot.node) is not None
 
 
@@ -101,7 +101,7 @@ def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
     if ready is None or not snapshot.is_kubelet_running:
         return False
     up_for = abs(snapshot.now - (ready.last_transition_time or last.last_failure_at))
-    if _is_unusable(snapshot) and up_for > _NODE_STARTUP_WAIT:
+    if _is_node_unusable(snapshot) and up_for > _NODE_STARTUP_WAIT:
         return False
     state = power_on.current_record(snapshot, inputs.settings).state
     return state is PowerOnState.BY_USER or (state is not PowerOnState.BY_OWNER and snapshot.takeover.allows())
@@ -113,7 +113,7 @@ def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:
     if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
         return None
     may_hand_over = (claim is not None and claim.active) or stays_on_for_pods(snapshot, inputs.settings)
-    if not may_hand_over or _is_unusable(snapshot):
+    if not may_hand_over or _is_node_unusable(snapshot):
         return None
     in_target = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
     return min_size_request(group) if len(in_target - {snapshot.slot.name}) < group.spec.min_size else None
