@@ -296,7 +296,8 @@ def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
         )
     decision_input = snapshot.decision_input()
     not_requested = snapshot.owning_claim is None or not snapshot.owning_claim.wants_machine
-    if record.job_lost_reason and not record.in_progress and not_requested and decision_input.counts_as_on:
+    is_retried = not_requested and decision_input.counts_as_on and not snapshot.is_reclaimed
+    if record.job_lost_reason and not record.in_progress and is_retried:
         message = f"the result of Job {record.job_name} is unknown. If the machine stays on, the shutdown is retried"
         changes.append(new_condition(SlotCondition.JOB_LOST, True, record.job_lost_reason, message))
     return changes

@@ -511,3 +511,19 @@ def test_user_gets_a_machine_that_was_powered_on_manually_during_its_keep_off(cl
     cluster.run(30)
     request_by_user(cluster)
     assert_taken_back(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("request_machine", [request_by_pod, request_by_user, request_by_schedule])
+def test_returned_machine_must_outlast_the_job_that_its_reclaim_stopped(cluster, request_machine):
+    boot(cluster, {})
+    cluster.set_power_script("off", "m", commands_sent=0, seconds=60)
+    wait_for_shutdown(cluster)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    cluster.run(60)
+    assert cluster.condition(cluster.slot(), "JobLost") is None, "its message promises another shutdown"
+    cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    cluster.run(5)
+    request_machine(cluster)
+    assert_stays_cordoned(cluster, 520)
+    assert_taken_back(cluster, within=90)
