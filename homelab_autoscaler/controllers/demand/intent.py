@@ -97,14 +97,13 @@ def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
     snapshot, last = inputs.snapshot, inputs.snapshot.slot.status.last_claim
     if last is None or last.last_failure_at is None or any(claim.active for claim in snapshot.claims):
         return False
-    ready = snapshot.node_ready_condition
-    if ready is None or not snapshot.is_kubelet_running:
+    record = power_on.current_record(snapshot, inputs.settings)
+    if not snapshot.is_kubelet_running or record.state is PowerOnState.BY_OWNER:
         return False
-    up_for = abs(snapshot.now - (ready.last_transition_time or last.last_failure_at))
-    if _is_node_unusable(snapshot) and up_for > _NODE_STARTUP_WAIT:
+    up_since = max(record.since or last.last_failure_at, last.last_failure_at)
+    if _is_node_unusable(snapshot) and abs(snapshot.now - up_since) > _NODE_STARTUP_WAIT:
         return False
-    state = power_on.current_record(snapshot, inputs.settings).state
-    return state is PowerOnState.BY_USER or (state is not PowerOnState.BY_OWNER and snapshot.takeover.allows())
+    return record.is_manual or snapshot.takeover.allows()
 
 
 def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:

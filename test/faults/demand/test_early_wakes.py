@@ -384,7 +384,7 @@ def break_startup_script(cluster, slot, **options):
 
 
 @exhaustive
-@pytest.mark.parametrize(("delay", "is_needed"), [(0, True), (1500, True), (0, False)])
+@pytest.mark.parametrize(("delay", "is_needed"), [(0, True), (400, True), (1500, True), (0, False)])
 def test_machine_that_a_user_boots_after_failed_wakes_stays_on_only_for_a_waiting_pod(cluster, card, delay, is_needed):
     shut_down_manually(cluster, wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None})
     cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.UNREACHABLE, result=PowerResult())
@@ -413,15 +413,18 @@ def test_waiting_pod_gets_a_machine_with_a_broken_startup_unless_its_owner_boots
 
 
 @exhaustive
-def test_machine_that_a_user_boots_after_failed_wakes_is_powered_off_if_it_stays_unusable(cluster):
+@pytest.mark.parametrize("flaps", [False, True])
+def test_machine_that_a_user_boots_after_failed_wakes_is_powered_off_if_it_stays_unusable(cluster, flaps):
     break_startup_script(cluster, {}, node_objects="Keep")
     taint = {"key": "example.com/starting", "effect": "NoSchedule"}
     cluster.apply_group(nodeReadinessTaints=[taint])
     cluster.set_taints(taint)
     cluster.press_power_button()
-    cluster.run(120)
-    assert cluster.power() == "up"
-    cluster.until("off", lambda: cluster.power() == "off", within=300, step=10)
+    for is_ready in (not flaps, True):
+        cluster.run(120)
+        assert cluster.power() == "up"
+        cluster.simulated_machine("m").kubelet.agent.set_ready(ready=is_ready)
+    cluster.until("off", lambda: cluster.power() == "off", within=180, step=10)
 
 
 @exhaustive
