@@ -86,7 +86,7 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
 def _cancel_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
     """Return the claim that cancels a shutdown that cannot finish, although no source requests the machine."""
     claim, group = snapshot.owning_claim, snapshot.group
-    if claim is None or group is None or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+    if claim is None or group is None or not snapshot.is_node_usable:
         return None
     if snapshot.takeover.taker() is Taker.AUTOMATIC:
         return ClaimRequest(WAKE_ON_DEMAND, requested_by="a systemd inhibitor")
@@ -155,4 +155,4 @@ def _is_failed_boot(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     ready, failed_at = snapshot.node_ready_condition, claim.status.finished_at
     changed_at = ready.last_transition_time if ready else None
     came_up_since = changed_at is not None and failed_at is not None and changed_at > failed_at
-    return not came_up_since and (snapshot.node is None or snapshot.gate_blocker(snapshot.node) is not None)
+    return not came_up_since and not snapshot.is_node_usable

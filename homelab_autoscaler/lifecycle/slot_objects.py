@@ -184,6 +184,11 @@ class SlotObjects:
         return unusable_reason(node, taints, ignore_own_cordon=True)
 
     @property
+    def is_node_usable(self) -> bool:
+        """Whether the Node exists and can accept pods once the operator removes its own cordon."""
+        return self.node is not None and self.gate_blocker(self.node) is None
+
+    @property
     def namespace_conflict(self) -> str:
         """A message if the Node belongs to a slot in another namespace, otherwise ""."""
         namespace = foreign_namespace(self.node, self.slot)

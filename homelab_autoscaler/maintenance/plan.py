@@ -107,7 +107,7 @@ def autoscaler_request(
     snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
     if group is None or group.spec.wake_on_demand or not is_connected(group) or snapshot.node is None:
         return None
-    is_unusable = snapshot.gate_blocker(snapshot.node) is not None
+    is_unusable = not snapshot.is_node_usable
     if not must_keep_pods and (is_unusable or _is_at_max_size(operator.pool_snapshots(group))):
         return None
     if operator.is_node_empty(snapshot.node_name):

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.demand.trigger import Trigger
     from homelab_autoscaler.lifecycle.intent import IntentInput
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _UNKNOWN_PODS: Final = "the pods on its node"
 _NODE_STARTUP_WAIT: Final = timedelta(minutes=5)
@@ -70,7 +69,7 @@ class DemandIntent:
         planner = WakePlanner(view, self._trigger, inputs.settings, snapshot.now)
         wakes = planner.plan(running_slot=snapshot.slot if is_up else None).wakes
         request = next((wake.request for wake in wakes if wake.slot.uid == snapshot.slot.uid), None)
-        return replace(request, waits_for_node=is_up and _is_node_unusable(snapshot)) if request else None
+        return replace(request, waits_for_node=is_up and not snapshot.is_node_usable) if request else None
 
     def _find_requester(self, inputs: IntentInput) -> str:
         """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
@@ -88,10 +87,6 @@ class DemandIntent:
         return blocking_pods[0].pod.requester if blocking_pods else ""
 
 
-def _is_node_unusable(snapshot: SlotSnapshot) -> bool:
-    return snapshot.node is None or snapshot.gate_blocker(snapshot.node) is not None
-
-
 def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
     """Return whether a machine that failed to boot is running now, for example because a user pressed its button."""
     snapshot, last = inputs.snapshot, inputs.snapshot.slot.status.last_claim
@@ -101,7 +96,7 @@ def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
     if not snapshot.is_kubelet_running or record.state is PowerOnState.BY_OWNER:
         return False
     up_since = max(record.since or last.last_failure_at, last.last_failure_at)
-    if _is_node_unusable(snapshot) and abs(snapshot.now - up_since) > _NODE_STARTUP_WAIT:
+    if not snapshot.is_node_usable and abs(snapshot.now - up_since) > _NODE_STARTUP_WAIT:
         return False
     return record.is_manual or snapshot.takeover.allows()
 
@@ -112,7 +107,7 @@ def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:
     if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
         return None
     may_hand_over = (claim is not None and claim.active) or stays_on_for_pods(snapshot, inputs.settings)
-    if not may_hand_over or _is_node_unusable(snapshot):
+    if not may_hand_over or not snapshot.is_node_usable:
         return None
     in_target = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
     return min_size_request(group) if len(in_target - {snapshot.slot.name}) < group.spec.min_size else None

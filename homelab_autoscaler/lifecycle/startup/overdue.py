@@ -46,7 +46,7 @@ class OverdueStartups:
     def observe(self, snapshot: SlotSnapshot) -> datetime | None:
         """Record and return when the Node became unusable. None if the Node is usable or no claim is booting."""
         claim = _booting_claim(snapshot)
-        if claim is None or _is_usable(snapshot):
+        if claim is None or snapshot.is_node_usable:
             self._unusable_since.pop(snapshot.key, None)
             return None
         uid, since = self._unusable_since.get(snapshot.key, ("", snapshot.now))
@@ -81,14 +81,10 @@ class OverdueStartups:
 def can_pass_gate(snapshot: SlotSnapshot) -> bool:
     """Return whether the claim's machine has booted and can accept pods, so that only the gate's writes remain."""
     is_at_gate = _booting_claim(snapshot) is not None and snapshot.group is not None and not snapshot.unfinished_jobs()
-    return is_at_gate and _is_usable(snapshot)
+    return is_at_gate and snapshot.is_node_usable
 
 
 def _booting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
     """Return the owning claim if it is booting, unless the Node is not this slot's machine."""
     claim = snapshot.owning_claim
     return claim if claim is not None and claim.phase is ClaimPhase.BOOTING and not snapshot.is_foreign_node else None
-
-
-def _is_usable(snapshot: SlotSnapshot) -> bool:
-    return snapshot.node is not None and snapshot.gate_blocker(snapshot.node) is None
