@@ -9,7 +9,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import ClaimPhase
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.phase import has_foreign_cordon
 
@@ -69,3 +69,9 @@ def stuck_timeout(claim: NodeClaim, slot: Node | None, settings: Settings) -> ti
     """Return how long the claim's startup may take before it is failed as stuck."""
     job_timeout = slot.spec.startup_timeout if slot else None
     return timedelta(seconds=settings.stuck_threshold(claim.spec.max_node_provision_time, job_timeout))
+
+
+def heartbeat_lost_at(claim: NodeClaim) -> datetime | None:
+    """Return when a ready claim's machine lost its heartbeat, or None if its kubelet is running."""
+    observed_off = claim.condition(ClaimCondition.MACHINE_OBSERVED_OFF)
+    return observed_off.last_transition_time if observed_off and observed_off.status == "True" else None

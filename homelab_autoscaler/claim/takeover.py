@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimCondition, Reason
 from homelab_api.v2alpha1.power import delayed_stop_seconds
+from homelab_autoscaler.claim.deadlines import heartbeat_lost_at
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.phase import find_owning_claim
@@ -35,6 +36,9 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.claim.sources import ClaimSource
     from homelab_autoscaler.settings import Settings
+
+_LONGEST_SUSPEND_DELAY: Final = timedelta(minutes=4)
+"""From a suspend command until the heartbeat has expired."""
 
 
 class Cause(Enum):
@@ -143,7 +147,9 @@ class Takeover:
         """Return whether the source may create a successor now. The default is any source other than a user."""
         claim, is_user = self.claim, source is MANUAL
         if claim is not None and claim.wants_machine:
-            yields_to_users = source_of(claim).yields_to_users or awaits_power_test(claim)
+            yields_to_users = (
+                source_of(claim).yields_to_users or awaits_power_test(claim) or self.may_have_suspended_late
+            )
             return source_of(claim).is_background or self.needs_new_startup or (is_user and yields_to_users)
         may_run = self._is_running or self.is_wakeable
         if not (claim and claim.active) and not (may_run and self._is_unclaimed_shutdown):
@@ -157,9 +163,20 @@ class Takeover:
         claim = self.claim
         if claim is None or not claim.wants_machine or not source_of(claim).released_when_idle:
             return False
-        observed_off = claim.condition(ClaimCondition.MACHINE_OBSERVED_OFF)
-        is_lost = observed_off is not None and observed_off.status == "True"
+        is_lost = heartbeat_lost_at(claim) is not None
         return is_lost and claim.condition(ClaimCondition.IDLE) is not None and has_harmless_startup(self.slot)
+
+    @property
+    def may_have_suspended_late(self) -> bool:
+        """Whether the heartbeat expired soon after a suspend command, and another startup can do no harm.
+
+        A network outage before the suspend looks like a suspend and resume, so the claim can become ready too early.
+        """
+        record, power = self._record, self.slot.spec.power
+        lost_at = heartbeat_lost_at(self.claim) if self.claim and self.claim.wants_machine else None
+        if lost_at is None or not (power and power.sleep) or record.ended_at is None or record.sent_no_command:
+            return False
+        return lost_at < record.ended_at + _LONGEST_SUSPEND_DELAY and has_harmless_startup(self.slot)
 
     @property
     def is_wakeable(self) -> bool:

@@ -108,10 +108,7 @@ class Candidates:
             is_running = is_running or is_ready_for_handover(inputs) or self._is_returned(inputs)
             is_empty = all(pod.state.phase == "Pending" for pod in self.workloads_on(slot))
             needs_new_startup = is_down_while_idle(
-                Takeover(slot, inputs.claims),
-                inputs.group,
-                inputs.node,
-                ignore_pods=is_empty or self._is_suspend_command_recent(slot),
+                Takeover(slot, inputs.claims), inputs.group, inputs.node, is_empty=is_empty
             )
             ignored = IGNORED_IN_HANDOVER if is_running or needs_new_startup else frozenset()
             rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
@@ -204,13 +201,6 @@ class Candidates:
             return None
         self.recheck(shutdown.until)
         return shutdown
-
-    def _is_suspend_command_recent(self, slot: Node) -> bool:
-        """Return whether the last suspend may have come late. A network outage can look like a suspend and resume."""
-        record = ShutdownRecord.read(slot)
-        if not (slot.spec.power and slot.spec.power.sleep) or record.ended_at is None or record.sent_no_command:
-            return False
-        return self._now < record.ended_at + timedelta(seconds=self._settings.take_back_wait)
 
     def _is_returned(self, inputs: AvailabilityInput) -> bool:
         """Return whether the owner has returned the machine, which stays on for a while in case it is needed."""

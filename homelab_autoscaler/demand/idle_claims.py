@@ -43,18 +43,18 @@ def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
 
 
 def is_down_while_idle(
-    takeover: Takeover, group: Group | None, node: CoreNode | None, *, ignore_pods: bool = False
+    takeover: Takeover, group: Group | None, node: CoreNode | None, *, is_empty: bool = False
 ) -> bool:
     """Return whether a request should wake a machine that still has its claim, as after a user's own shutdown.
 
-    The machine may only be disconnected, and a failed wake ends in a shutdown. So its idle timeout must be running,
-    unless `ignore_pods` is set because no pod has started on it, or because the operator may have just suspended it.
+    The machine may only be disconnected, and a failed wake ends in a shutdown. So its idle timeout must be running, or
+    no pod may have started on it (`is_empty`), unless the operator may have just suspended it.
     A foreign cordon suggests that the machine is down for repairs.
     """
     if takeover.claim is None or not takeover.needs_new_startup or observed_power(node) is PowerState.ON:
         return False
-    is_idle = ignore_pods or release_due_at(takeover.claim, group) is not None
-    return is_idle and not (node and has_foreign_cordon(node))
+    may_wake = is_empty or takeover.may_have_suspended_late or release_due_at(takeover.claim, group) is not None
+    return may_wake and not (node and has_foreign_cordon(node))
 
 
 def idle_timeout(group: Group) -> timedelta:

@@ -15,14 +15,13 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
-from homelab_autoscaler.claim.deadlines import boot_window
+from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.takeover import Stage
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_by_user
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
-from homelab_autoscaler.lifecycle.shutdown.mass_failure import heartbeat_lost_at
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
-from homelab_autoscaler.claim.deadlines import boot_window, cordon_extension_end
+from homelab_autoscaler.claim.deadlines import boot_window, cordon_extension_end, heartbeat_lost_at
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -31,7 +31,6 @@ from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
     delayed_until,
     detect_mass_failure,
     detect_partial_recovery,
-    heartbeat_lost_at,
     last_machine_gone_at,
     pool_claims,
 )

@@ -138,7 +138,7 @@ STAGES: Final = (
             cleanup.record_power_devices,  # After `check_config`, because only a valid slot may keep a device.
             cleanup.record_foreign_lock,  # Starts the timeout of a lock for which an operation may have to wait.
             next_claim.release_unwanted_claim,  # Before a machine is started for that claim.
-            next_claim.hand_over_to_schedule,
+            next_claim.replace_current_claim,
             cleanup.record_local_storage,  # Before a drain removes the evidence.
             cleanup.sync_grace_cordon,
             # No operation is due until the previous one has ended and its end is recorded.

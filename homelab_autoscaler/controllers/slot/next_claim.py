@@ -14,15 +14,17 @@ from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.deadlines import is_expired
 from homelab_autoscaler.claim.names import is_next_name_free
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.demand.idle_claims import is_down_while_idle
 from homelab_autoscaler.lifecycle import handover
 from homelab_autoscaler.lifecycle.intent import IntentInput
+from homelab_autoscaler.lifecycle.shed_claims import record_for, request_for
 from homelab_autoscaler.lifecycle.standing_request import find_standing_request
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.slot.manual_request import ManualRequest
+from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.standing_request import StandingRequest
 from homelab_autoscaler.ups.shedding import desired_record
@@ -97,13 +99,21 @@ def claim_if_requested(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     return StepResult(due_at and max(due_at, deps.after_requeue_delay(snapshot.now)), (waiting,))
 
 
-def hand_over_to_schedule(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Let an open window replace a background claim, or the claim of an idle machine that is down."""
-    return (
-        stop_and_requeue(deps, snapshot)
-        if _yields_to_schedule(snapshot, deps.operator.schedules) and hand_over(deps, snapshot)
-        else CONTINUE
-    )
+def replace_current_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Replace a claim that has not ended: for an open window, or to wake its machine after a late suspend."""
+    is_due = _yields_to_schedule(snapshot, deps.operator.schedules) or _request_after_late_suspend(snapshot)
+    return stop_and_requeue(deps, snapshot) if is_due and hand_over(deps, snapshot) else CONTINUE
+
+
+def _request_after_late_suspend(snapshot: SlotSnapshot) -> ClaimRequest | None:
+    """Return a copy of a user's claim if its machine needs another startup. Wake on demand does this for pods."""
+    claim = snapshot.owning_claim
+    if claim is None or source_of(claim) is not MANUAL or not snapshot.takeover.may_have_suspended_late:
+        return None
+    is_blocked = snapshot.freeze or snapshot.power_cut or snapshot.is_reclaimed or is_under_test(snapshot.slot)
+    if is_blocked or snapshot.is_kubelet_running or (record := record_for(claim)) is None:
+        return None
+    return replace(request_for(snapshot, record), handover_from=claim.uid)
 
 
 def _yields_to_schedule(snapshot: SlotSnapshot, schedules: ScheduleLookup | None) -> bool:
@@ -134,7 +144,7 @@ def due_request(inputs: IntentInput) -> ClaimRequest | None:
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     is_current = claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now)
     if is_current and not _yields_to_schedule(snapshot, inputs.operator.schedules):
-        return None  # The claim was extended, or it is the successor.
+        return _request_after_late_suspend(snapshot)  # Usually None: the claim was extended, or is the successor.
     request = handover.find_successor_request(inputs)
     due_at = handover.successor_due_at(snapshot, request, inputs.settings) if request else None
     if request is None or due_at is None or snapshot.now < due_at:

@@ -17,6 +17,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Reason
+from homelab_autoscaler.claim.deadlines import heartbeat_lost_at
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 
 if TYPE_CHECKING:
@@ -42,12 +43,6 @@ class MassFailure:
     ready_count: int
     since: datetime
     until: datetime
-
-
-def heartbeat_lost_at(claim: NodeClaim) -> datetime | None:
-    """Return when a ready claim's machine lost its heartbeat, or None if its kubelet is running."""
-    observed_off = claim.condition(ClaimCondition.MACHINE_OBSERVED_OFF)
-    return observed_off.last_transition_time if observed_off and observed_off.status == "True" else None
 
 
 def heartbeat_recovered_at(claim: NodeClaim) -> datetime | None:

@@ -1,5 +1,7 @@
 """A machine is woken although it may still run: during its shutdown, or after a user has shut it down."""
 
+from datetime import timedelta
+
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
@@ -440,8 +442,12 @@ def test_machine_that_a_user_boots_after_failed_wakes_gets_no_pod_after_its_powe
 
 
 @exhaustive
-def test_machine_that_suspends_after_an_outage_that_looked_like_its_resume_is_woken_again(cluster, card):
+@pytest.mark.parametrize("source", ["pod", "open-ended claim", "timed claim"])
+def test_machine_that_suspends_after_an_outage_that_looked_like_its_resume_is_woken_again(cluster, card, source):
     begin_shutdown(cluster, sleep="keepNode")
+    expires_at = cluster.time.now().replace(microsecond=0) + timedelta(hours=1) if source == "timed claim" else None
+    if source != "pod":
+        claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), expires_at)
     create_pending_pod(cluster.client, "p")
     for is_disconnected in (True, False):
         card.drops_probes = is_disconnected
@@ -451,12 +457,19 @@ def test_machine_that_suspends_after_an_outage_that_looked_like_its_resume_is_wo
     cluster.run(600)
     pod = cluster.get(Pod, "p")
     assert (pod.status.phase, pod.deleting, has_returned(cluster)) == ("Running", False, True)
+    (claim,) = (claim for claim in cluster.claims() if claim.active)
+    assert (claim.spec.request.call == "Manual", claim.spec.expires_at) == (source != "pod", expires_at)
 
 
 @exhaustive
 @pytest.mark.parametrize("is_recent", [True, False])
-def test_disconnected_machine_keeps_its_pod_and_gets_packets_only_after_a_recent_suspend(cluster, card, is_recent):
+@pytest.mark.parametrize("by_user", [False, True])
+def test_disconnected_machine_keeps_its_pod_and_gets_packets_only_after_a_recent_suspend(
+    cluster, card, is_recent, by_user
+):
     begin_shutdown(cluster, sleep="keepNode", stop_seconds=0)
+    if by_user:
+        REQUESTS["user"](cluster)
     create_pending_pod(cluster.client, "p")
     cluster.run(60 if is_recent else 600)
     card.packets.clear()
