@@ -172,8 +172,15 @@ class Takeover:
 
         A network outage before the suspend looks like a suspend and resume, so the claim can become ready too early.
         """
-        record, power = self._record, self.slot.spec.power
-        lost_at = heartbeat_lost_at(self.claim) if self.claim and self.claim.wants_machine else None
+        return self.claim is not None and self.claim.wants_machine and self._was_lost_after_suspend(self.claim)
+
+    def follows_late_suspend(self, successor: NodeClaim) -> bool:
+        """Return whether this claim has replaced one for which `may_have_suspended_late` was true."""
+        replaced = (claim for claim in self.claims if claim.uid == successor.predecessor_uid and not claim.deleting)
+        return any(map(self._was_lost_after_suspend, replaced))
+
+    def _was_lost_after_suspend(self, claim: NodeClaim) -> bool:
+        record, power, lost_at = self._record, self.slot.spec.power, heartbeat_lost_at(claim)
         if lost_at is None or not (power and power.sleep) or record.ended_at is None or record.sent_no_command:
             return False
         return lost_at < record.ended_at + _LONGEST_SUSPEND_DELAY and has_harmless_startup(self.slot)

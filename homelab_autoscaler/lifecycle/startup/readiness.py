@@ -30,6 +30,7 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
 from homelab_api.v2alpha1.power import Sleep
+from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
@@ -102,7 +103,7 @@ def check(
     deps.overdue_startups.observe(snapshot)
     start = _exclude_pauses(snapshot, start)
     node = snapshot.node
-    extra_seconds = deps.settings.extra_provision_time(group.spec.max_node_provision_time)
+    extra_seconds = _extra_seconds(deps.settings, snapshot, claim, group)
     if (
         node is None
         or snapshot.shutdown_record.is_old_boot(node)
@@ -213,6 +214,15 @@ def _is_from_before_power_request(snapshot: SlotSnapshot, node: CoreNode, claim:
     if ready is None or ready.status != "Unknown" or ready.last_transition_time is None or requested_at is None:
         return False
     return ready.last_transition_time <= requested_at or snapshot.shutdown_record.is_status_at_power_off(node)
+
+
+def _extra_seconds(settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim, group: Group) -> float:
+    """Return the time to add to the timeouts for registration and for the gate."""
+    seconds = settings.extra_provision_time(group.spec.max_node_provision_time)
+    if snapshot.takeover.follows_late_suspend(claim):
+        # The machine may only be disconnected. Wait until the claim's deadline, as the replaced claim would have.
+        seconds += boot_window(claim, snapshot.slot, settings).total_seconds()
+    return seconds
 
 
 def _registration_timeout(settings: Settings, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:

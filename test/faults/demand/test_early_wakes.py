@@ -477,3 +477,17 @@ def test_disconnected_machine_keeps_its_pod_and_gets_packets_only_after_a_recent
         cluster.set_behaviour("m", kubelet_hung=is_disconnected)
         cluster.run(240)
     assert (bool(card.packets), cluster.get(Pod, "p").deleting, has_returned(cluster)) == (is_recent, False, True)
+
+
+@exhaustive
+@pytest.mark.usefixtures("card")
+@pytest.mark.parametrize(("outage", "survives"), [(600, True), (740, True), (900, False)])
+def test_timed_claim_survives_an_outage_of_one_boot_window_after_a_recent_suspend(cluster, outage, survives):
+    begin_shutdown(cluster, sleep="keepNode", stop_seconds=0)
+    expires_at = cluster.time.now().replace(microsecond=0) + timedelta(hours=1)
+    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), expires_at)
+    cluster.run(60)
+    for is_disconnected in (True, False):
+        cluster.set_behaviour("m", kubelet_hung=is_disconnected)
+        cluster.run(outage)
+    assert (has_returned(cluster), any(claim.phase == "ready" for claim in cluster.claims())) == (survives, survives)
