@@ -108,16 +108,8 @@ class WakeOnLan(KubeModel):
     """Value of the label `node-restriction.kubernetes.io/homelab-wake` on the nodes in the machine's network."""
 
 
-class Ssh(KubeModel):
-    """Settings for running a command over SSH, on the machine itself or on a host that controls it."""
-
-    rules: ClassVar[tuple[CelRule, ...]] = (
-        CelRule(
-            "!has(self.otherHost) || !self.otherHost || (has(self.command) && self.command != '')",
-            "otherHost requires a command, because the default command would power off that host: set command",
-            field_path=".command",
-        ),
-    )
+class SshLogin(KubeModel):
+    """Common settings of SSH connections."""
 
     host: Host
     """Host name or IP address."""
@@ -137,6 +129,30 @@ class Ssh(KubeModel):
         ),
     ]  # fmt: skip
     """Public key of the host. The connection is rejected if the key differs."""
+
+
+class SshCheck(SshLogin):
+    """Settings for an activity check over SSH. It needs a key that cannot power the machine off."""
+
+    user: Annotated[str, Bounds(min_length=1, max_length=64)] = "homelab-check"
+    """User to log in as."""
+    command: Annotated[str, Bounds(max_length=4096)] = ""
+    """Command that prints `idle` or `in use: REASON`. Defaults to the script that `init` installs."""
+    allow_shared_user: bool = False
+    """Allow the user of the shutdown. First make sure that sshd has no `ForceCommand` for that user."""
+
+
+class Ssh(SshLogin):
+    """Settings for running a command over SSH, on the machine itself or on a host that controls it."""
+
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        CelRule(
+            "!has(self.otherHost) || !self.otherHost || (has(self.command) && self.command != '')",
+            "otherHost requires a command, because the default command would power off that host: set command",
+            field_path=".command",
+        ),
+    )
+
     command: Annotated[str, Bounds(max_length=4096)] = ""
     """Command to run. Defaults to powering off the system."""
     other_host: bool = False
@@ -259,6 +275,10 @@ class HttpAuth(StrEnum):
     BASIC = "basic"
     DIGEST = "digest"
     BEARER = "bearer"
+
+
+class HttpCheck(HttpDeviceSettings):
+    """Settings for an activity check over HTTP."""
 
 
 class Http(HttpDeviceSettings, Relay):

@@ -102,6 +102,23 @@ class DriverStep:
                 yield field, value
 
 
+@dataclass(frozen=True, slots=True)
+class CheckRequest:
+    """An activity check, which asks the machine whether it is in use.
+
+    Attributes:
+        step: The method, `ssh` or `http`, and its settings from `spec.activityCheck`.
+        sleeps: The shutdown only suspends the machine.
+        ignores_logins: A user has confirmed a power test although users are logged in.
+        allows_unreachable: For a shutdown, whether it continues if the check cannot connect.
+    """
+
+    step: DriverStep
+    sleeps: bool = False
+    ignores_logins: bool = False
+    allows_unreachable: bool = False
+
+
 @with_config(alias_generator=to_camel)  # This also applies to the steps.
 @dataclass(frozen=True, slots=True)
 class PowerRequest:
@@ -115,6 +132,8 @@ class PowerRequest:
         verified_meters: The `meter_id` of each meter that has measured the running machine in an earlier Job.
         machine_ports: For a startup, the `machine_port` of each shutdown step.
         keep_relay_on: For a startup, whether a relay that is already on must not be turned off and on again.
+        check: For a shutdown, the check that must report idle first. A query with a check runs nothing else.
+        overrides_use: For a shutdown, whether it ignores logins and inhibitors, as in a power cut.
     """
 
     action: PowerAction
@@ -124,6 +143,8 @@ class PowerRequest:
     verified_meters: tuple[str, ...] = ()
     machine_ports: tuple[tuple[str, int], ...] = ()
     keep_relay_on: bool = False
+    check: CheckRequest | None = None
+    overrides_use: bool = False
 
     def to_json(self) -> str:
         """Serialize the request as one line of JSON. Equal requests produce equal text."""

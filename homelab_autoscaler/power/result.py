@@ -5,7 +5,7 @@ See docs/design/power-drivers.md.
 
 from __future__ import annotations
 
-from enum import IntEnum
+from enum import IntEnum, StrEnum
 from typing import Annotated, Final, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
@@ -32,6 +32,16 @@ class ExitCode(IntEnum):
     UNCONFIRMED = 14
     UNREACHABLE = 15
     INHIBITED = 16
+
+
+class Activity(StrEnum):
+    """The answer of an activity check."""
+
+    IDLE = "Idle"
+    IN_USE = "InUse"
+    UNKNOWN = "Unknown"
+    UNREACHABLE = "Unreachable"
+    """Unknown, because the check could not connect."""
 
 
 NOTHING_SENT_CODES: Final = frozenset(ExitCode) - {ExitCode.DONE, ExitCode.UNCONFIRMED}
@@ -71,6 +81,7 @@ class PowerResult(KubeModel):
         watt_hours: The meter's running total, from an unknown start time.
         verified_meters: The IDs of the meters that measured a running machine for the first time.
         meter_unreliable: A meter contradicted the state of the machine or its relay. This overrides `verified_meters`.
+        activity: The answer of an activity check that ended the Job. `message` then has the reason, or the fix.
     """
 
     message: Annotated[str, BeforeValidator(lambda text: sanitize_message(str(text), MAX_MESSAGE_LENGTH))] = ""
@@ -83,6 +94,7 @@ class PowerResult(KubeModel):
     watt_hours: MeterValue = None
     verified_meters: tuple[str, ...] = ()
     meter_unreliable: bool = False
+    activity: Activity | None = None
 
     @classmethod
     def parse(cls, text: str) -> PowerResult:

@@ -43,7 +43,7 @@ from homelab_api.v2alpha1.enums import (
 )
 from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL, MinimalPodSpec
-from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, Sleep, SlotPower
+from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, ActivityCheck, Sleep, SlotPower
 
 Name = Annotated[str, Bounds(max_length=253)]
 
@@ -117,6 +117,8 @@ class SlotSpec(Spec):
     """Custom pod that powers the machine off."""
     reclaim_pod_spec: MinimalPodSpec | None = None
     """Custom pod that makes a reclaimed machine leave the cluster without powering it off."""
+    activity_check: ActivityCheck | None = None
+    """Asks the machine before each power-off whether a person or a program is using it. If so, it stays on."""
     pricing: Pricing | None = None
     """Cost of the machine."""
     watts: Watts | None = None

@@ -262,6 +262,17 @@ class PowerOff(Placement):
     """Custom container that runs before the driver, for example to stop a service."""
 
 
+class ActivityCheck(KubeModel):
+    """How to ask a machine whether it is in use. Exactly one method must be set."""
+
+    rules: ClassVar[tuple[CelRule, ...]] = (_exactly_one(("ssh", "http")),)
+
+    ssh: Annotated[JsonObject | None, _driver_schema("SshCheck")] = None
+    """Run a command over SSH."""
+    http: Annotated[JsonObject | None, _driver_schema("HttpCheck")] = None
+    """Send an HTTP request."""
+
+
 class Sleep(StrEnum):
     """What happens to the Node object of a machine that is suspended instead of powered off."""
 

@@ -5096,6 +5096,131 @@ spec:
                     ? entry.value.size() : 0).sum() : 0) <= 262144'
                   message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap
                     instead'
+              activityCheck:
+                description: Asks the machine before each power-off whether a person or a program is using it. If
+                  so, it stays on.
+                type: object
+                properties:
+                  ssh:
+                    description: Run a command over SSH.
+                    type: object
+                    properties:
+                      host:
+                        description: Host name or IP address.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
+                          message: 'this is not a valid host: use a lower-case host name or an IP address, without
+                            brackets, scheme, port or user'
+                          messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name
+                            or an IP address, without brackets, scheme, port or user'''
+                      port:
+                        description: SSH port.
+                        type: integer
+                        format: int64
+                        minimum: 1
+                        maximum: 65535
+                        default: 22
+                      user:
+                        description: User to log in as.
+                        type: string
+                        maxLength: 64
+                        minLength: 1
+                        default: homelab-check
+                      secretName:
+                        description: Secret with the private key in `ssh-privatekey` and an optional `passphrase`.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                          message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                            or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                            dashes and dots, with a letter or digit at each end'''
+                      hostKey:
+                        description: Public key of the host. The connection is rejected if the key differs.
+                        type: string
+                        maxLength: 2048
+                        minLength: 16
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9@.-]+ [A-Za-z0-9+/=]+( .*)?$')
+                          message: 'this is not a public key: use the line that `homelab-autoscaler power hostkey
+                            HOST` prints'
+                          messageExpression: '''"'' + self + ''" is not a public key: use the line that `homelab-autoscaler
+                            power hostkey HOST` prints'''
+                      command:
+                        description: 'Command that prints `idle` or `in use: REASON`. Defaults to the script that
+                          `init` installs.'
+                        type: string
+                        maxLength: 4096
+                      allowSharedUser:
+                        description: Allow the user of the shutdown. First make sure that sshd has no `ForceCommand`
+                          for that user.
+                        type: boolean
+                    required:
+                    - host
+                    - secretName
+                    - hostKey
+                  http:
+                    description: Send an HTTP request.
+                    type: object
+                    properties:
+                      address:
+                        description: URL of the device, for example `https://10.0.0.21`.
+                        type: string
+                        maxLength: 512
+                        minLength: 8
+                        x-kubernetes-validations:
+                        - rule: '!self.contains(''@'') && !self.contains(''?'')'
+                          message: 'the address must not contain credentials or a query: put the username and password
+                            in the Secret'
+                        - rule: self.matches('^https?://[^/ ]+(/[^ ]*)?$')
+                          message: 'this is not a valid URL: use https://HOST or http://HOST'
+                          messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                      caSecretName:
+                        description: Secret with the device's CA in `ca.crt`. HTTPS needs this, `certificateSha256`
+                          or `insecureSkipVerify`.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                          message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                            or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                            dashes and dots, with a letter or digit at each end'''
+                      certificateSha256:
+                        description: SHA-256 fingerprint of the device's certificate. Use it for a self-signed certificate.
+                        type: string
+                        maxLength: 1024
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[0-9A-Fa-f]{64}$')
+                          message: 'this is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'
+                          messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal
+                            digits without colons'''
+                      insecureSkipVerify:
+                        description: Accept any certificate. An attacker on the network can then read the password.
+                        type: boolean
+                        x-kubernetes-validations:
+                        - rule: self
+                          message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                      legacyTls:
+                        description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange,
+                          small keys and unsafe renegotiation.'
+                        type: boolean
+                    required:
+                    - address
+                    x-kubernetes-validations:
+                    - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
+                        one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                      message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
+                        true; for http, set none of them'
+                x-kubernetes-validations:
+                - rule: '[has(self.ssh), has(self.http)].filter(one, one).size() == 1'
+                  message: set exactly one of ssh, http
               pricing:
                 description: Cost of the machine.
                 type: object

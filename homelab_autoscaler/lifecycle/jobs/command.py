@@ -35,6 +35,7 @@ from homelab_autoscaler.power.request import (
     MESSAGE_PATH,
     PROBE_COMMAND,
     SECRETS_PATH,
+    CheckRequest,
     DriverStep,
     PowerAction,
     PowerRequest,
@@ -149,6 +150,20 @@ def build_access_check_command(slot: Node, image: str) -> PowerCommand | None:
     """Return a command that checks every driver of the slot and queries the power state. None if it has no driver."""
     power = slot.spec.power
     return None if power is None else _probe_command(slot, _probe_steps(slot), power.shutdown or power.startup, image)
+
+
+def check_request(slot: Node) -> CheckRequest | None:
+    """Return the slot's activity check, or None if it has none."""
+    check, power = slot.spec.activity_check, slot.spec.power
+    steps = _configured_steps(check, ("ssh", "http")) if check else ()
+    return CheckRequest(steps[0], sleeps=bool(power and power.sleep)) if steps else None
+
+
+def build_activity_check_command(slot: Node, check: CheckRequest, image: str) -> PowerCommand:
+    """Return a probe that runs only the activity check."""
+    probe = _probe_command(slot, (), slot.spec.power.shutdown if slot.spec.power else None, image)
+    assert probe.request is not None
+    return replace(probe, request=replace(probe.request, check=check))
 
 
 def _probe_steps(slot: Node) -> list[DriverStep]:

@@ -1622,6 +1622,114 @@ spec:
             spec:
               description: 'The machine and how to power it on and off.'
               properties:
+                activityCheck:
+                  description: 'Asks the machine before each power-off whether a person or a program is using it. If so, it stays on.'
+                  properties:
+                    http:
+                      description: 'Send an HTTP request.'
+                      properties:
+                        address:
+                          description: 'URL of the device, for example `https://10.0.0.21`.'
+                          maxLength: 512
+                          minLength: 8
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'the address must not contain credentials or a query: put the username and password in the Secret'
+                              rule: '!self.contains(''@'') && !self.contains(''?'')'
+                            - message: 'this is not a valid URL: use https://HOST or http://HOST'
+                              messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                              rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                        caSecretName:
+                          description: 'Secret with the device''s CA in `ca.crt`. HTTPS needs this, `certificateSha256` or `insecureSkipVerify`.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                              rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                        certificateSha256:
+                          description: 'SHA-256 fingerprint of the device''s certificate. Use it for a self-signed certificate.'
+                          maxLength: 1024
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'this is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'
+                              messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
+                              rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                        insecureSkipVerify:
+                          description: 'Accept any certificate. An attacker on the network can then read the password.'
+                          type: boolean
+                          x-kubernetes-validations:
+                            - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                              rule: self
+                        legacyTls:
+                          description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
+                          type: boolean
+                      required:
+                        - address
+                      type: object
+                      x-kubernetes-validations:
+                        - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
+                          rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                    ssh:
+                      description: 'Run a command over SSH.'
+                      properties:
+                        allowSharedUser:
+                          description: 'Allow the user of the shutdown. First make sure that sshd has no `ForceCommand` for that user.'
+                          type: boolean
+                        command:
+                          description: 'Command that prints `idle` or `in use: REASON`. Defaults to the script that `init` installs.'
+                          maxLength: 4096
+                          type: string
+                        host:
+                          description: 'Host name or IP address.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                              messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
+                              rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                        hostKey:
+                          description: 'Public key of the host. The connection is rejected if the key differs.'
+                          maxLength: 2048
+                          minLength: 16
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'this is not a public key: use the line that `homelab-autoscaler power hostkey HOST` prints'
+                              messageExpression: '''"'' + self + ''" is not a public key: use the line that `homelab-autoscaler power hostkey HOST` prints'''
+                              rule: 'self.matches(''^[a-z0-9@.-]+ [A-Za-z0-9+/=]+( .*)?$'')'
+                        port:
+                          default: 22
+                          description: 'SSH port.'
+                          format: int64
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        secretName:
+                          description: 'Secret with the private key in `ssh-privatekey` and an optional `passphrase`.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                              rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                        user:
+                          default: homelab-check
+                          description: 'User to log in as.'
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                      required:
+                        - host
+                        - secretName
+                        - hostKey
+                      type: object
+                  type: object
+                  x-kubernetes-validations:
+                    - message: 'set exactly one of ssh, http'
+                      rule: '[has(self.ssh), has(self.http)].filter(one, one).size() == 1'
                 allowControlPlane:
                   description: 'Manage the node even if it has a control plane role or runs the operator. The installation must allow this.'
                   type: boolean
