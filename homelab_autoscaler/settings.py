@@ -117,6 +117,8 @@ class Settings(BaseModel):
     """Minimum pause between Jobs for the same power device."""
     probe_after: Annotated[SecondsOrOff, COMMON] = 300.0
     """Interval between queries of a power device. 0 queries only on request."""
+    activity_interval: Seconds = 300.0
+    """Interval between activity checks while a machine is in use, or while its check fails."""
     drain_interval: Seconds = 1.0
     """Maximum length of a drain step, and the pause between steps."""
     requeue_delay: Seconds = 1.0

@@ -289,6 +289,13 @@ spec:
             summary: Pod {{ $labels.stray_pod }} keeps machine {{ $labels.slot }} on
             description: For a day, only pods that did not wake the machine have kept it on. Run "homelab-autoscaler explain {{ $labels.slot }}" for the fix.
             runbook_url: docs/guides/monitoring.md#keptonbystraypod
+        - alert: HomelabAutoscalerKeptOnByActivity
+          expr: time() - min by (group, slot, reason) (homelab_autoscaler_slot_in_use_since_timestamp_seconds) > 86400
+          labels: {severity: warning}
+          annotations:
+            summary: The activity check keeps machine {{ $labels.slot }} on ({{ $labels.reason }})
+            description: For a day, the machine has been in use or its check has failed. Run "homelab-autoscaler explain {{ $labels.slot }}" for the reason.
+            runbook_url: docs/guides/monitoring.md#keptonbyactivity
         - alert: HomelabAutoscalerClusterAutoscalerDisconnected
           expr: max by (group) (homelab_autoscaler_group_condition{condition="AutoscalerConnected",reason="Disconnected"}) == 1
           for: 5m

@@ -36,7 +36,6 @@ from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotF
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 from homelab_autoscaler.views.slot_summary import power_off_caveat
 from homelab_autoscaler.views.times import format_time_span
@@ -284,7 +283,7 @@ def delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:
 def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome: Outcome, *, force: bool) -> None:
     subject, slot_name = f'nodeclaim "{released.name}"', released.slot_name
     need = find_need(actor, slot) if slot and not released.deleting else None
-    result = _describe_result(slot, None if force else need)
+    result = _describe_result(slot, None if force else need, force=force)
     if released.deleting:
         outcome.messages.append(f"{subject} is already released; see `homelab-autoscaler explain {slot_name}`")
         outcome.summary = f"{slot_name} is already released"
@@ -322,24 +321,20 @@ def _end_request(actor: Actor, released: NodeClaim, need: Need | None, *, force:
         factory.release(released, Reason.DELETED_BY_HAND if force else Reason.UNCLAIMED)
 
 
-def _describe_result(slot: Node | None, need: Need | None) -> str:
+def _describe_result(slot: Node | None, need: Need | None, *, force: bool) -> str:
     """Return what happens to a released machine, worded to follow its name."""
     if need and need.is_certain:
         return f"stays on for {need.description}"
     unless = f", unless {need.description} needs it" if need else ""
-    return f"will be drained and powered off{power_off_caveat(slot) if slot else ''}{unless}"
+    return f"will be drained and powered off{power_off_caveat(slot, force=force) if slot else ''}{unless}"
 
 
 def _force_unclaimed_drain(client: Client, slot: Node, claims: list[NodeClaim]) -> bool:
     """Force the drain of a machine that has no active claim. Return False if no shutdown is in progress."""
-    record = ShutdownRecord.read(slot)
-    if not record.in_progress:
+    takeover = Takeover(slot, claims)
+    if not takeover.shutdown_ids:
         return False
-    failed_claim = next((entry for entry in claims if entry.uid == record.claim_uid and entry.committed), None)
-    if failed_claim is None:
-        _request_force(client, slot, record.job_name)
-    else:
-        _request_force(client, failed_claim, "true")
+    _request_force(client, takeover.claim or slot, "true" if takeover.claim else takeover.shutdown_ids[0])
     return True
 
 

@@ -16,12 +16,14 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, Reason
 from homelab_api.v2alpha1.power import delayed_stop_seconds
 from homelab_autoscaler.claim.deadlines import heartbeat_lost_at
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.pending_shutdown import find_orphaned_shutdown
@@ -120,6 +122,10 @@ class Takeover:
     def _record(self) -> ShutdownRecord:
         return ShutdownRecord.read(self.slot)
 
+    @cached_property
+    def _activity(self) -> ActivityRecord:
+        return ActivityRecord.read(self.slot)
+
     @property
     def cause(self) -> Cause:
         """The row of the table."""
@@ -137,7 +143,16 @@ class Takeover:
         """The column of the table."""
         if self._has_unrecorded_job or self.maybe_sent_at is not None:
             return Stage.MAYBE_SENT
-        return Stage.INHIBITED if self.refused_at and self._record.inhibited else Stage.NOT_SENT
+        is_inhibited = self.refused_at and self._record.inhibited and not self.was_checked_since_refusal
+        return Stage.INHIBITED if is_inhibited else Stage.NOT_SENT
+
+    @property
+    def was_checked_since_refusal(self) -> bool:
+        """Whether the activity check has refused the last Job, or has answered after it."""
+        answered_at, refused_at = self._activity.answered_at, self.refused_at
+        if answered_at is None or refused_at is None:
+            return False
+        return answered_at > refused_at or self._activity.reports_use_or_failure
 
     def taker(self, stage: Stage | None = None) -> Taker:
         """Return who may take the machine over at this stage, which is the current one by default."""
@@ -201,8 +216,14 @@ class Takeover:
         value = (self.claim or self.slot).metadata.annotations.get(names.ANNOTATION_FORCE_DRAIN)
         if self.claim is not None:
             return value == "true"
-        is_unfinished = self._record.in_progress or (self._is_running and self.refused_at is not None)
-        return is_unfinished and value == self._record.job_name
+        return value is not None and value in self.shutdown_ids
+
+    @property
+    def shutdown_ids(self) -> list[str]:
+        """The values that identify an unfinished shutdown, so that forcing it cannot affect a later one."""
+        due_since = self._activity.due_since
+        has_begun = self._record.in_progress or (self._is_running and self.refused_at is not None)
+        return ([format_time(due_since)] if due_since else []) + ([self._record.job_name] if has_begun else [])
 
     @property
     def refused_at(self) -> datetime | None:
@@ -277,8 +298,13 @@ class Takeover:
         does not count, because its power cycle is the retry.
         """
         record, claim, power_on = self._record, self.claim, PowerOnRecord.read(self.slot)
-        if record.claim_uid != (claim.uid if claim else "") or (power_on and power_on.state is PowerOnState.BY_OWNER):
+        if power_on and power_on.state is PowerOnState.BY_OWNER:
+            return False
+        has_booted = claim is None or claim.status.ready_at is not None
+        if self._activity.due_since and (has_booted or self._activity.reports_use_or_failure):
+            return True  # The activity check is the first step of a shutdown.
+        if record.claim_uid != (claim.uid if claim else ""):
             return False
         if record.in_progress:
-            return claim is None or claim.status.ready_at is not None
+            return has_booted
         return record.ended_at is not None and not self._was_used_since(record.ended_at)

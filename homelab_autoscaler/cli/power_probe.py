@@ -12,7 +12,7 @@ from homelab_api import names
 from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import Group, Node, SlotCondition, SlotPhase
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS
-from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX, is_debug_request, probe_job_name
+from homelab_autoscaler.lifecycle.power_status.probes import is_debug_request, probe_job_name, probe_type_prefix
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord, ProbeResult
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
@@ -42,8 +42,8 @@ def probe_devices(
         clock: The clock to wait on.
         slots: The slots to probe concurrently. They must be in the same namespace.
         timeout: Seconds to wait for all results.
-        request_prefix: Selects the type of probe: "" to check the drivers and the power state, or `MAC_PROBE_PREFIX`
-            to look up the machine's MAC address. Add `DEBUG_PROBE_PREFIX` for a transcript.
+        request_prefix: Selects the type of probe: "" to check the drivers and the power state, or another
+            result of `probe_type_prefix`. Add `DEBUG_PROBE_PREFIX` for a transcript.
 
     Returns:
         A result for every slot, by name. If a probe did not run or finish, the message explains why.
@@ -57,7 +57,7 @@ def probe_devices(
     results: dict[str, ProbeResult] = {}
     requested: list[Node] = []
     for slot in slots:
-        if reason := _reason_to_skip(slot, dry_run=slot.group in dry_run_pools):
+        if reason := _reason_to_skip(slot, request_prefix, dry_run=slot.group in dry_run_pools):
             results[slot.name] = ProbeResult(ProbeOutcome.SKIPPED, reason)
             continue
         try:
@@ -108,7 +108,7 @@ def _current_request(slot: Node, request_id: str) -> str | None:
     A slot holds one request. If a concurrent command replaces ours with the same type of probe, both use its result.
     """
     current = slot.metadata.annotations.get(names.ANNOTATION_PROBE, request_id)
-    is_same_type = current.startswith(MAC_PROBE_PREFIX) == request_id.startswith(MAC_PROBE_PREFIX)
+    is_same_type = probe_type_prefix(current) == probe_type_prefix(request_id)
     return current if is_same_type and (is_debug_request(current) or not is_debug_request(request_id)) else None
 
 
@@ -129,9 +129,9 @@ def probe_in_all_namespaces(
     return results
 
 
-def _reason_to_skip(slot: Node, *, dry_run: bool) -> str:
+def _reason_to_skip(slot: Node, request_prefix: str, *, dry_run: bool) -> str:
     """Return why the operator does not probe the slot at all, or ""."""
-    if slot.spec.power is None:
+    if slot.spec.power is None and not probe_type_prefix(request_prefix):
         return "the slot uses scripts, which cannot be checked without running them"
     if dry_run:
         return "the operator runs no probes while the Helm value dryRun is true"

@@ -34,6 +34,8 @@ from homelab_autoscaler.doctor.power_cycle import (
     startup_steps,
 )
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
+from homelab_autoscaler.lifecycle.power_status.probes import ACTIVITY_PROBE_PREFIX, NO_LOGINS_PROBE_PREFIX
+from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.runtime import MergePatch, get_or_none
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
@@ -92,18 +94,20 @@ class PowerCycleRunner:
         self._printed_at = clock.monotonic()
         self._watts: dict[str, float] = {}  # Meter readings by their field in `spec.watts`.
 
-    def run(self, *, confirmed: bool) -> None:
+    def run(self, *, confirmed: bool, confirm: Callable[[str], bool] = lambda _: False) -> None:
         """Run the test and print its progress and recommendations.
 
         Args:
             confirmed: The user can reach the power button. Required if no claim is known to have booted the
                 machine, because it might not power on again.
+            confirm: Asks the user whether to end the logins that its question names.
 
         Raises:
             CommandError: The machine cannot be tested now, did not boot, or did not power off.
         """
         self._check_preconditions(confirmed=confirmed)
         self._check_access()
+        ignores_logins = self._confirm_logins(confirm)
         slot_state = self._check_preconditions(confirmed=confirmed)  # The probe took a while.
         self._print_node_retention()
         # There are two sequences:
@@ -119,6 +123,7 @@ class PowerCycleRunner:
             previous_claim_source=original_claim.spec.request.call if original_claim else None,
             started_by=socket.gethostname(),
             untested=request is not None and awaits_power_test(request),
+            ignores_logins=ignores_logins,
         )
         must_restore = original_claim is not None or annotation.untested
         try:
@@ -179,6 +184,31 @@ class PowerCycleRunner:
         result = probe_devices(self._client, self._clock, [self._slot])[self._slot.name]
         if result.outcome is ProbeOutcome.FAILED:
             raise CommandError(f"the test of {self._slot.name} was not started: {result.message}")
+
+    def _confirm_logins(self, confirm: Callable[[str], bool]) -> bool:
+        """Return whether the user has agreed to end logins. Raise CommandError if any other use prevents the test."""
+        name, node = self._slot.name, self._read_slot_state().node
+        if self._slot.spec.activity_check is None or node is None or node.status_unknown:
+            return False
+        self._print(f"Checking whether {name} is in use.")
+        use = self._find_use(ACTIVITY_PROBE_PREFIX)
+        if not use:
+            return False
+        if other_use := self._find_use(NO_LOGINS_PROBE_PREFIX):
+            raise CommandError(f"cannot test {name} now, because it is in use: {other_use}. Try again later.")
+        if not confirm(f"{name} is in use: {use}. The test ends all logins, and unsaved work is lost. Continue?"):
+            raise CommandError(
+                f"the test of {name} was not started. Log out first. Without a terminal, --yes confirms."
+            )
+        return True
+
+    def _find_use(self, request_prefix: str) -> str:
+        """Return what uses the machine, or "" if it is idle. Raise CommandError if its activity check fails."""
+        name = self._slot.name
+        result = probe_devices(self._client, self._clock, [self._slot], request_prefix=request_prefix)[name]
+        if result.activity not in {Activity.IDLE, Activity.IN_USE}:
+            raise CommandError(f"the test of {name} was not started. Its activity check failed: {result.message}")
+        return result.message if result.activity is Activity.IN_USE else ""
 
     def _blocking_reason(self, slot_state: AvailabilityInput) -> str:
         """Return the first reason why the machine cannot be tested now, or "" if there is none."""

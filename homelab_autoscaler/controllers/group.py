@@ -26,7 +26,7 @@ from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, keeps_failing
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
@@ -286,7 +286,7 @@ def _pool_health(running: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupH
     """Return the pool's health.
 
     With a failed claim whose machine is not yet confirmed off, the pool is degraded if another claim is ready, and
-    offline if none is. It is also degraded if the shutdown of one of its `running` machines has failed.
+    offline if none is. It is also degraded if the shutdown or activity check of a `running` machine has failed.
     """
     if not any(claim.committed and is_failure(claim.phase, claim.status.reason) for claim in claims):
         return GroupHealth.DEGRADED if any(map(_has_failed_shutdown, running)) else GroupHealth.HEALTHY
@@ -297,7 +297,7 @@ def _pool_health(running: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupH
 
 def _has_failed_shutdown(slot: Node) -> bool:
     reasons = {entry.reason for entry in SlotCondition.abnormal(slot.status.conditions)}
-    return not reasons.isdisjoint({events.SHUTDOWN_JOB_FAILED, events.SHUTDOWN_ATTEMPT_LIMIT_REACHED})
+    return not reasons.isdisjoint({events.SHUTDOWN_JOB_FAILED, events.SHUTDOWN_ATTEMPT_LIMIT_REACHED, activity.UNKNOWN})
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:

@@ -64,10 +64,11 @@ def _has_user_request_ended(snapshot: SlotSnapshot) -> bool:
 def _is_offered_to_autoscaler(snapshot: SlotSnapshot) -> bool:
     """Return whether Cluster Autoscaler may take the machine over.
 
-    It may after a power cut, a rollout, a keep-off or a user's request. After a window, the schedule must allow it.
+    It may after a power cut, a rollout, a keep-off or a user's request, and while the machine is in use. After a
+    window, the schedule must allow it.
     """
     claim = snapshot.owning_claim
-    if snapshot.unclaimed_since_resume:
+    if snapshot.unclaimed_since_resume or (snapshot.activity.reports_use_or_failure and snapshot.takeover.allows()):
         return True
     if claim is None or not claim.active:
         return False

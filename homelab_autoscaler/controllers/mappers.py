@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
@@ -88,8 +89,9 @@ class EventMappers:
         return [Request(job.namespace, slot)] if slot else []
 
     def slot_of_job_or_probe(self, job: Job) -> list[Request]:
-        """Map a lifecycle Job or a power probe Job to its slot."""
-        probed = [Request(*key.split("/")) for key in slot_of_probe(job)]  # A key is `<namespace>/<name>`.
+        """Map a lifecycle Job, a probe or an activity check to its slot."""
+        keys = slot_of_probe(job) or slot_of_probe(job, names.JOB_TYPE_ACTIVITY)
+        probed = [Request(*key.split("/")) for key in keys]  # A key is `<namespace>/<name>`.
         return probed or self.slot_of_job(job)
 
     def slot_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:

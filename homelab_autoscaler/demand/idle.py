@@ -25,11 +25,11 @@ from homelab_autoscaler.claim.takeover import Stage
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.idle_claims import NOT_NEEDED, idle_timeout, is_candidate
+from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, NOT_NEEDED, idle_timeout, is_candidate
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import is_lasting, is_workload
-from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle import activity, power_on
 from homelab_autoscaler.lifecycle.intent import Intent, Release
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
@@ -81,6 +81,7 @@ class Candidate:
         blocker: What else keeps the machine on, or "".
         blocked_until: When the passing of time may end that, or None.
         is_upcoming: Whether the blocker is a wait for devices or labels, during which the idle timeout does not run.
+        awaits_check: Whether the release waits only for an idle answer of the slot's activity check.
     """
 
     slot: Node
@@ -93,6 +94,7 @@ class Candidate:
     blocker: str = ""
     blocked_until: datetime | None = None
     is_upcoming: bool = False
+    awaits_check: bool = False
 
     @property
     def due_at(self) -> datetime:
@@ -101,12 +103,12 @@ class Candidate:
 
     @property
     def is_free(self) -> bool:
-        """Whether only the idle timeout keeps the machine on."""
+        """Whether only the idle timeout or the activity check keeps the machine on."""
         return not (self.blocking_pods or self.awaited_tasks or self.blocker)
 
     def is_due(self, now: datetime) -> bool:
         """Return whether the claim is to be released now."""
-        return self.is_free and now >= self.due_at
+        return self.is_free and now >= self.due_at and not self.awaits_check
 
     def release(self, now: datetime) -> Release | None:
         """Return the release, if at most the idle timeout delays it."""
@@ -134,6 +136,9 @@ class Candidate:
         if self.awaited_tasks:
             when = f"the machine is released at {format_time(self.due_at)}, or as soon as its running tasks have ended"
             return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, f"{when}. {_describe(self.awaited_tasks)}")
+        if self.awaits_check:
+            message = "no pod needs the machine, so it is released when it is not in use"
+            return new_condition(ClaimCondition.IDLE, True, AWAITS_ACTIVITY_CHECK, message)
         message = f"no pod needs the machine, so it is released at {format_time(self.due_at)}"
         return new_condition(ClaimCondition.IDLE, True, NOT_NEEDED, message)
 
@@ -262,11 +267,19 @@ def plan_releases(
             )
         wait = find_feature_wait(view, candidate.slot, now)
         blocker, until = wait or next(blockers, ("", None))
-        if candidate.is_free and not blocker:
+        entry = replace(candidate, blocker=blocker, blocked_until=until, is_upcoming=wait is not None)
+        check = _activity_wait(view, entry, now)
+        if entry.is_free and check in (None, activity.CHECKING):  # A machine that is in use counts for `minSize`.
             sizes[pool] -= 1
-        plan.append(replace(candidate, blocker=blocker, blocked_until=until, is_upcoming=wait is not None))
+        plan.append(replace(entry, awaits_check=check is not None))
     # Of the machines that are due, the empty ones are released first, so that no pod is moved twice.
     return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
+
+
+def _activity_wait(view: ClusterView, candidate: Candidate, now: datetime) -> Condition | None:
+    """Return why the activity check delays a release that is due. The shutdown guards handle a silent machine."""
+    node = view.node_of(candidate.slot) if candidate.is_due(now) else None
+    return None if node is None or node.status_unknown else activity.find_wait(candidate.slot, now)
 
 
 def _split_blocking_pods(

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.claim.takeover import Takeover
 
 NOT_NEEDED: Final = "NotNeeded"
+AWAITS_ACTIVITY_CHECK: Final = "AwaitsActivityCheck"
 
 
 def is_released_when_idle(claim: NodeClaim, group: Group | None) -> bool:

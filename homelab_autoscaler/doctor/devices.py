@@ -9,13 +9,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Node
 from homelab_api.v2alpha1.node import MeterRecord
 from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids, wake_on_lan_mac
+from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
+from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
 from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
+from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -52,6 +56,36 @@ def check_power_control(state: DoctorState) -> Iterator[Finding]:
         if (slot.namespace, slot.name) in waiting:
             fix = f"While you can reach its power button, run `homelab-autoscaler power test {slot.name} --yes`."
             yield check.warning("The machine stays on until a power test passes.", state.name_of(slot), fix=fix)
+
+
+def slots_to_ask(state: DoctorState) -> list[Node]:
+    """Return the slots whose activity check can be tried, because their machines are on."""
+    running = {node.name for node in state.nodes if not node.status_unknown}
+    return [slot for slot in state.slots if slot.spec.activity_check and slot.spec.kubernetes_node_name in running]
+
+
+def check_activity(state: DoctorState) -> Iterator[Finding]:
+    """Report the answers of activity checks, and the machines that have an owner but no check."""
+    check = DoctorCheck.ACTIVITY
+    for slot, result in state.activity_probes:
+        if result.activity in {Activity.IDLE, Activity.IN_USE}:
+            answer = "idle" if result.activity is Activity.IDLE else f"in use: {result.message}"
+            yield check.passed(f"The machine is {answer}.", state.name_of(slot))
+        elif result.outcome is ProbeOutcome.SKIPPED:
+            yield check.skipped(result.message, state.name_of(slot))
+        else:
+            yield check.failed(
+                result.message, state.name_of(slot), fix="Correct this. Until then, the machine stays on."
+            )
+    for slot in state.slots:
+        key = f"{slot.namespace}/{slot.name}"
+        schedules = [entry for entry in state.schedules or () if key in slot_of_scheduled_machine(entry)]
+        if slot.spec.activity_check is None and is_reclaimable(slot, schedules):
+            yield check.warning(
+                "The machine has killIfCommands but no activity check, so it can be powered off while it is in use.",
+                state.name_of(slot),
+                fix="Run `homelab-autoscaler init` for the machine again, or set spec.activityCheck.",
+            )
 
 
 def check_shared_devices(state: DoctorState) -> Iterator[Finding]:

@@ -141,6 +141,7 @@ class DoctorState:
         five_spot_providers: The Deployments named `FIVE_SPOT_PROVIDER`, or None if they may not be read.
         workloads: The DaemonSets, and the pods on kept Nodes. None if they may not be read.
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
+        activity_probes: The same for the activity checks of running machines.
         mac_probes: The result of each MAC address lookup, or None if the user did not request them.
     """
 
@@ -170,6 +171,7 @@ class DoctorState:
     five_spot_providers: Sequence[Deployment] | None = ()
     workloads: ClusterView | None = field(default_factory=lambda: ClusterView({}))
     probes: Sequence[tuple[Node, ProbeResult]] = ()
+    activity_probes: Sequence[tuple[Node, ProbeResult]] = ()
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
 
     def name_of(self, obj: KubeObject) -> str:

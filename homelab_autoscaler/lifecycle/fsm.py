@@ -164,6 +164,7 @@ TRANSITIONS: Final = (
             shutdown.lock_slot,
             shutdown.cordon_and_drain_node,
             shutdown.wait_for_volumes,
+            shutdown.wait_until_idle,
             shutdown.confirm_drain_uncached,
             shutdown.create_suspended_job,
             shutdown.count_attempt,

@@ -1,4 +1,4 @@
-"""The rules for a machine that has an owner and no running kubelet.
+"""The rules for a machine without a running kubelet that has an owner or was last seen in use.
 
 The owner may be working in another operating system, so such a machine gets no shutdown. Its claim ends, and the slot
 has the conditions PowerUnknown and NeedsHuman until the node is Ready again. See docs/design/powered-on.md.
@@ -28,8 +28,9 @@ MESSAGE: Final = (
 
 
 def is_overdue(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether the kubelet of a machine with an owner is missing, and no startup may still bring it up."""
-    if not snapshot.has_owner or not snapshot.heartbeat_lost:
+    """Return whether the kubelet of such a machine is missing, and no startup may still bring it up."""
+    is_protected = snapshot.has_owner or (snapshot.went_silent_in_use and snapshot.has_pending_shutdown)
+    if not is_protected or not snapshot.heartbeat_lost:
         return False
     claim, orphaned, group = snapshot.owning_claim, snapshot.orphaned_shutdown, snapshot.group
     if claim is not None and claim.status.ready_at is not None:

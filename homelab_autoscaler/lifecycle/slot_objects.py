@@ -7,13 +7,15 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, PowerState, Reason
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, PowerState, Reason, UpsState
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
 from homelab_autoscaler.phase import find_owning_claim, observed_power, superseded_claims, unusable_reason
+from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
 from homelab_autoscaler.slot.leftovers import describe_leftover
@@ -235,6 +237,29 @@ class SlotObjects:
         This includes NotReady Nodes, because their pods may still be running.
         """
         return self.node is not None and (self.power is PowerState.ON or self.heartbeat is not Heartbeat.STOPPED)
+
+    # Use by people and programs
+
+    @cached_property
+    def activity(self) -> ActivityRecord:
+        """The answers of the slot's activity check. It is empty if the slot has no check."""
+        return ActivityRecord.read(self.slot if self.slot.spec.activity_check else None)
+
+    @cached_property
+    def overrides_use(self) -> bool:
+        """Whether `--force`, the kill switch or a power cut powers the machine off even while it is in use."""
+        schedule = effective_schedule(self.schedules)
+        is_shedding = self.power_cut is not None and self.power_cut.state is UpsState.SHEDDING
+        return is_shedding or self.takeover.is_forced or (schedule is not None and schedule.spec.kill_switch)
+
+    @property
+    def went_silent_in_use(self) -> bool:
+        """Whether the machine was in use until it stopped responding. It then gets no power-off."""
+        record = self.activity
+        if not record.last_seen_in_use or record.answer is None or not self.heartbeat_lost or self.overrides_use:
+            return False
+        # A machine that still answers its check has only lost its kubelet.
+        return record.answer is Activity.UNREACHABLE or not record.kubelet_silent
 
     # Reclaim and return
 

@@ -88,10 +88,11 @@ class SlotSnapshot(SlotObjects):
 
         A machine that was ready and then lost its heartbeat normally counts as off and needs no shutdown. However, it
         may only be hung or cut off from the network. A claim that is being deleted therefore gets one shutdown attempt
-        first, which is harmless for a machine that is already off.
+        first, which is harmless for a machine that is already off. A machine that was in use gets none.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        stopped_counts_as_off = heartbeat_stopped and (not claim.deleting or self._shutdown_was_attempted(claim))
+        skips_attempt = not claim.deleting or (self.went_silent_in_use and not self.shutdown_record.in_progress)
+        stopped_counts_as_off = heartbeat_stopped and (skips_attempt or self._shutdown_was_attempted(claim))
         return needs_shutdown(
             claim, self.jobs, appears_off=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
         )

@@ -15,10 +15,12 @@ from prometheus_client.registry import Collector
 
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase, UpsState
+from homelab_autoscaler.lifecycle.activity import reported_wait
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -335,6 +337,16 @@ def _wake_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterato
             ((*slot_labels, stray.name), stray.since.timestamp())
             for slot_labels, slot in slots
             if (claim := claims.get((slot.namespace, slot.name))) and (stray := claim.status.stray_pod) and stray.since
+        ),
+    )
+    yield _gauge(
+        "slot_in_use_since_timestamp_seconds",
+        "Since when only its activity check has kept a machine on. `reason` is `InUse` or `ActivityUnknown`",
+        ("group", "slot", "reason"),
+        (
+            ((*slot_labels, wait.reason), since.timestamp())
+            for slot_labels, slot in slots
+            if (since := ActivityRecord.read(slot).due_since) and (wait := reported_wait(slot))
         ),
     )
     yield _gauge(

@@ -38,6 +38,8 @@ class PowerTest(Record):
     """Who started the test."""
     untested: Flag = False
     """Create the claim that keeps the machine on until a test passes, instead of `previousClaimSource`."""
+    ignores_logins: Flag = False
+    """The user has confirmed the test although the activity check reports logins."""
 
     def is_active(self, now: datetime) -> bool:
         """Return whether the test is still running. An `until` beyond the maximum duration counts as ended."""

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from homelab_api import names
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.power.result import MacAddress, MeterValue, OnOrOff
+from homelab_autoscaler.power.result import Activity, MacAddress, MeterValue, OnOrOff
 from homelab_autoscaler.slot.record import Count, RecordWithDefaults, Text, Time
 
 _OFF_BUT_READY_MESSAGE: Final = (
@@ -36,7 +36,7 @@ class ProbeResult(NamedTuple):
     Attributes:
         message: What was checked. For a failure, it includes the fix.
         power: The power state that a driver reported, or None.
-        watts, mac_address: See `PowerResult`.
+        watts, mac_address, activity: See `PowerResult`.
         job_name: The Job that the operator started for the request, or "".
     """
 
@@ -46,6 +46,7 @@ class ProbeResult(NamedTuple):
     watts: float | None = None
     mac_address: str = ""
     job_name: str = ""
+    activity: Activity | None = None
 
 
 @dataclass(frozen=True)
@@ -72,6 +73,8 @@ class ProbeRecord(RecordWithDefaults):
     """The power draw that the device reported."""
     mac_address: MacAddress = ""
     """The address that a Wake-on-LAN probe found."""
+    activity: Activity | None = None
+    """The answer of an activity check that a user requested."""
 
     @property
     def result(self) -> ProbeResult | None:
@@ -82,4 +85,4 @@ class ProbeRecord(RecordWithDefaults):
             outcome, message = ProbeOutcome.FAILED, f"{self.message}. {_OFF_BUT_READY_MESSAGE}"
         else:
             outcome, message = self.outcome, self.message
-        return ProbeResult(outcome, message, self.power_state, self.watts, self.mac_address)
+        return ProbeResult(outcome, message, self.power_state, self.watts, self.mac_address, activity=self.activity)

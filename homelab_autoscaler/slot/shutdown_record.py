@@ -53,7 +53,7 @@ class ShutdownRecord(RecordWithDefaults):
     unreachable: Flag = False
     """The power driver of that Job got no response."""
     inhibited: Flag = False
-    """The machine refused that Job's command because of a systemd inhibitor."""
+    """The machine refused that Job because of a systemd inhibitor or its activity check."""
     last_error: Text = ""
     """Why that Job failed, from the power driver or else from the pod's status."""
     earlier_sent_at: Time | None = None

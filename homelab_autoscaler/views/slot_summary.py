@@ -25,6 +25,7 @@ from homelab_autoscaler.claim.sources import (
     source_of,
 )
 from homelab_autoscaler.claim.wording import describe_state, is_failure
+from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
@@ -221,6 +222,8 @@ def _blocking_reason(machine: MachineObjects) -> str:
         condition = next((entry for entry in conditions if entry.type == condition_type), None)
         if condition is None:
             continue
+        if condition.reason == activity.IN_USE:
+            return condition.message
         freeze = find_active_freeze(machine.group, machine.at) if condition.reason == FreezeCause.FROZEN else None
         if freeze and freeze.until:  # The details are the same for all rows, and are shown with the pool.
             return f"{condition_type}: pool {slot.group} is frozen until {format_in_zone(freeze.until)}"
@@ -261,12 +264,14 @@ def _not_ready_reason(machine: MachineObjects) -> str:
     return unusable_reason(machine.node, readiness_taints) or "the node can accept pods; finishing the startup"
 
 
-def power_off_caveat(slot: Node) -> str:
+def power_off_caveat(slot: Node, *, force: bool = False) -> str:
     """Return the words to append to a message that announces a power-off, or "" if the machine will get one."""
     record = PowerOnRecord.read(slot)
     has_owner = record is not None and (record.had_owner or record.state is PowerOnState.BY_OWNER)
     may_be_missing = slot.status.display_status in {DisplayStatus.BOOTING, DisplayStatus.NOT_READY}
-    return " only if its kubelet is running, because it has an owner" if has_owner and may_be_missing else ""
+    if has_owner and may_be_missing:
+        return " only if its kubelet is running, because it has an owner"
+    return " when it is not in use" if slot.spec.activity_check and not force else ""
 
 
 def _describe_request(machine: MachineObjects) -> str:

@@ -280,7 +280,7 @@ class SlotCondition(ConditionType):
     DRAIN_BLOCKED = "DrainBlocked", Polarity.NOTICE_IF_TRUE, "PodsNotEvicted", "CordonDenied", "DrainTimedOut"
     LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
     STARTUP_PAUSED = "StartupPaused", Polarity.NOTICE_IF_TRUE
-    WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"
+    WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken", "ActivityUnknown"
     ANNOTATION_UNREADABLE = "AnnotationUnreadable", Polarity.PROBLEM_IF_TRUE
     REQUEST_DENIED = "RequestDenied", Polarity.PROBLEM_IF_TRUE
     WRONG_MACHINE = "WrongMachine", Polarity.PROBLEM_IF_TRUE

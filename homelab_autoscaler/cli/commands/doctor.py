@@ -36,7 +36,7 @@ from homelab_autoscaler.doctor.state import DoctorTarget, list_in_pools, read_do
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
-from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
+from homelab_autoscaler.lifecycle.power_status.probes import ACTIVITY_PROBE_PREFIX, MAC_PROBE_PREFIX
 from homelab_autoscaler.runtime import ApiError
 
 if TYPE_CHECKING:
@@ -64,6 +64,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_boot_times,
     pool.check_node_objects,
     devices.check_power_control,
+    devices.check_activity,
     devices.check_shared_devices,
     devices.check_power_meters,
     devices.check_mac_addresses,
@@ -144,6 +145,9 @@ def doctor(
                 if sys.stderr.isatty():
                     typer.echo(f"Probing machines (up to {PROBE_TIMEOUT:.0f}s)...", err=True)
                 state = replace(state, probes=probe_in_all_namespaces(client, clock, state.slots))
+                slots = devices.slots_to_ask(state)
+                answers = probe_in_all_namespaces(client, clock, slots, request_prefix=ACTIVITY_PROBE_PREFIX)
+                state = replace(state, activity_probes=answers)
                 state = replace(state, slots=list_in_pools(client, Node, target))  # A probe can verify a meter.
             if check_mac:
                 slots = [slot for slot in state.slots if uses_wake_on_lan(slot)]

@@ -5,6 +5,8 @@ The internal `power run` and `power probe` commands are the entry points of Jobs
 
 from __future__ import annotations
 
+import sys
+from functools import partial
 from typing import Annotated
 
 import typer
@@ -170,7 +172,16 @@ def power_test(
     clean_up_on_signals()
     with open_cluster(kubeconfig, context, namespace) as cluster:
         settings = read_settings(flag_values={})  # Only from environment variables and defaults.
-        PowerCycleRunner(cluster.client, cluster.clock, settings, cluster.find(Node, machine)).run(confirmed=yes)
+        runner = PowerCycleRunner(cluster.client, cluster.clock, settings, cluster.find(Node, machine))
+        runner.run(confirmed=yes, confirm=partial(_confirm, yes=yes))
+
+
+def _confirm(question: str, *, yes: bool) -> bool:
+    """Ask on a terminal even with `--yes`, because the user has not seen the question's details before."""
+    if sys.stdin.isatty():
+        return typer.confirm(question)
+    typer.echo(f"{question} {'Yes' if yes else 'No'}")
+    return yes
 
 
 @app.command()

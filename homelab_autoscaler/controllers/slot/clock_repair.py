@@ -14,6 +14,7 @@ from homelab_autoscaler.controllers.claim.cleanup import write_summary
 from homelab_autoscaler.lifecycle.power_on import keep_for
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.future_times import is_far_ahead, rewound_fields, times_of
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.paused_timers import PausedTimers
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
-_RECORDS: Final = (MovedPods, PendingShutdown, PowerOnRecord, ProbeRecord, ShutdownRecord)
+_RECORDS: Final = (ActivityRecord, MovedPods, PendingShutdown, PowerOnRecord, ProbeRecord, ShutdownRecord)
 """Every time in these records is that of a past event."""
 
 

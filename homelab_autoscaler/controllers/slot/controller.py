@@ -20,6 +20,7 @@ from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
+    activity,
     cleanup,
     clock_repair,
     finalizer,
@@ -126,7 +127,11 @@ STAGES: Final = (
     Stage(steps=(status.check_config,), on_stop=LAST_STAGE),
     Stage(
         when=lambda snapshot, _: snapshot.is_reclaimed,
-        steps=(update_kept_node, cleanup.unlock_after_reclaim),  # The owner may have powered the machine on.
+        steps=(
+            update_kept_node,  # The owner may have powered the machine on.
+            cleanup.unlock_after_reclaim,
+            WithResult(activity.check_activity),  # Only discards the last answer.
+        ),
         then=LAST_STAGE,
     ),
     # Wait until the claim controller has reduced the active claims to one.
@@ -167,6 +172,7 @@ STAGES: Final = (
     instead_of_shutdown(Alternative.KEEP_ON, power_on.keep_on),
     instead_of_shutdown(Alternative.ADOPT, power_on.adopt),
     instead_of_shutdown(Alternative.LEAVE_TO_OWNER, power_on.leave_to_owner),
+    Stage(steps=(WithResult(activity.check_activity),), on_denial=ContinueAt.NEXT_STAGE),
     Stage(steps=(WithResult(status.copy_waits_to_claim), update_kept_node), on_denial=LAST_STAGE),
     # Before the last stage, the slot is handed to the Job monitor if a step has requested that.
     Stage(

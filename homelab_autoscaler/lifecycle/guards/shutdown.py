@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
-from homelab_autoscaler.lifecycle import events, missing_kubelet, power_on
+from homelab_autoscaler.lifecycle import activity, events, missing_kubelet, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.intent import IntentInput
+from homelab_autoscaler.lifecycle.jobs.client import power_request_of
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
@@ -208,16 +209,61 @@ def protected_node(inputs: GuardInput) -> Blocked | None:
     )
 
 
+def silent_after_use(inputs: GuardInput) -> Blocked | None:
+    """A machine that was in use until it stopped responding is off already, or is still in use."""
+    if not inputs.snapshot.went_silent_in_use:
+        return None
+    message = "the machine was in use before it stopped responding, so it gets no power-off"
+    effect = Effect.CANCEL if inputs.snapshot.shutdown_record.in_progress else Effect.DELAY
+    return Blocked(missing_kubelet.REASON, message, inputs.after(inputs.settings.retry_interval), effect)
+
+
+def in_use(inputs: GuardInput) -> Blocked | None:
+    """A machine that is in use, or whose activity check has failed, stays on and keeps accepting pods."""
+    snapshot, wait = inputs.snapshot, activity.find_shutdown_wait(inputs.snapshot)
+    if wait is None or wait == activity.CHECKING:
+        return None
+    must_drain = activity.must_pods_leave(snapshot, inputs.operator)
+    if must_drain and inputs.job is None:
+        return None  # `launch.wait_until_idle` waits after the drain.
+    effect = Effect.DELAY if must_drain or not snapshot.is_kubelet_running else Effect.CANCEL
+    return Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval), effect)
+
+
+def activity_unchecked(inputs: GuardInput) -> Blocked | None:
+    """The cordon and the start of the Job each need a recent answer of the activity check."""
+    snapshot, job = inputs.snapshot, inputs.job
+    if job is None:
+        wait = activity.find_shutdown_wait(snapshot)
+        if wait and (_has_begun(inputs) or activity.must_pods_leave(snapshot, inputs.operator)):
+            return None
+    else:
+        wait = (
+            activity.find_job_wait(snapshot) if job.suspended else activity.find_shutdown_wait(snapshot, timedelta.max)
+        )
+    return Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval)) if wait else None
+
+
 def retry_backoff(inputs: GuardInput) -> Blocked | None:
     """Wait before repeating a Job that changed nothing. A request can take the machine back in the meantime."""
     snapshot, record = inputs.snapshot, inputs.snapshot.shutdown_record
     refused_at = snapshot.takeover.refused_at
     if refused_at is None or not snapshot.is_kubelet_running:
         return None
-    seconds = _INHIBITOR_RETRY_SECONDS if record.inhibited and not snapshot.is_shed else inputs.settings.power_off_wait
+    if record.inhibited and snapshot.takeover.was_checked_since_refusal and not snapshot.overrides_use:
+        return None  # The activity check decides when to try again.
+    if snapshot.overrides_use and _was_refused_before_override(snapshot):
+        return None
+    is_patient = record.inhibited and not snapshot.overrides_use
+    seconds = _INHIBITOR_RETRY_SECONDS if is_patient else inputs.settings.power_off_wait
     until = refused_at + timedelta(seconds=seconds)
     message = f"the shutdown is retried after {format_time(until)} ({record.last_error or 'its Job did not run'})"
     return Blocked("ShutdownRefused", message, until) if refused_at <= snapshot.now < until else None
+
+
+def _was_refused_before_override(snapshot: SlotSnapshot) -> bool:
+    requests = (power_request_of(job) for job in snapshot.jobs if job.name == snapshot.shutdown_record.job_name)
+    return any(request is not None and not request.overrides_use for request in requests)
 
 
 def flapping(inputs: GuardInput) -> Blocked | None:

@@ -69,6 +69,7 @@ GUARDS: Final = (
     Guard(shutdown.undrainable_for_owner, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(shutdown.powered_on_by_owner, SHUTDOWN, when_shed=KEEPS_CLAIM, alternative=Alternative.LEAVE_TO_OWNER),
     Guard(shutdown.kubelet_missing, SHUTDOWN),
+    Guard(shutdown.silent_after_use, SHUTDOWN),
     Guard(shutdown.recovering, SHUTDOWN),
     Guard(shutdown.claim_failed_while_running, SHUTDOWN, when_shed=SKIPPED),
     Guard(shutdown.mass_failure, SHUTDOWN, when_shed=SKIPPED),
@@ -78,12 +79,14 @@ GUARDS: Final = (
     Guard(shutdown.wrong_machine, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(common.shared_device, BOTH, when_shed=KEEPS_CLAIM),
     Guard(shutdown.protected_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
+    Guard(shutdown.in_use, SHUTDOWN),
     Guard(shutdown.retry_backoff, SHUTDOWN, stops_unsuspended_job=False),
     Guard(shutdown.flapping, SHUTDOWN, when_shed=SKIPPED),
     Guard(shutdown.attempts_exhausted, SHUTDOWN, when_shed=SKIPPED),
     Guard(common.locked, BOTH, stops_unsuspended_job=False),
     Guard(startup.startup_throttled, STARTUP, stops_unsuspended_job=False),
     Guard(common.device_cooling_down, BOTH, stops_unsuspended_job=False),
+    Guard(shutdown.activity_unchecked, SHUTDOWN),
 )
 
 

@@ -16,6 +16,7 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.names import label_value
+from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.runtime import (
     AlreadyExistsError,
     BadRequestError,
@@ -252,6 +253,15 @@ def template_annotations(job: Job) -> dict[str, str]:
 def runs_power_driver(job: Job) -> bool:
     """Return whether the Job runs a built-in power driver, and not a user's script."""
     return names.ANNOTATION_POWER_REQUEST in template_annotations(job)
+
+
+def power_request_of(job: Job) -> PowerRequest | None:
+    """Return the instructions for the Job's power drivers, or None for a script or an invalid request."""
+    text = template_annotations(job).get(names.ANNOTATION_POWER_REQUEST)
+    try:
+        return PowerRequest.from_json(text) if text else None
+    except ValueError:
+        return None
 
 
 def was_unsuspended_by_operator(job: Job) -> bool:

@@ -86,11 +86,11 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
     options: JobOptions,
     pool_nodes: Sequence[str] = (),
 ) -> JsonObject:
-    """Return the manifest of a lifecycle Job. All types except probes are suspended.
+    """Return the manifest of a lifecycle Job. All types except probes and activity checks are suspended.
 
     Args:
         name: The Job's deterministic name.
-        job_type: `startup`, `shutdown`, `reclaim` or `probe`.
+        job_type: `startup`, `shutdown`, `reclaim`, `probe` or `activity`.
         slot: An owner of the Job. It is the controller owner if there is no claim.
         claim: The claim that requests the operation, which becomes the controller owner.
         command: What the Job runs: a power driver, with its instructions in `command.request`, or a script.
@@ -121,7 +121,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
             "ownerReferences": [reference.to_json() for reference in owners],
         },
         "spec": {
-            "suspend": job_type != names.JOB_TYPE_PROBE,
+            "suspend": job_type not in {names.JOB_TYPE_PROBE, names.JOB_TYPE_ACTIVITY},
             "backoffLimit": 0,
             "activeDeadlineSeconds": pod.timeout_seconds,
             "ttlSecondsAfterFinished": pod.job_ttl,

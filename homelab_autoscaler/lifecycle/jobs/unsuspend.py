@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
-_POWER_ACTIONS: Final = {Operation.START_NODE: PowerAction.ON, Operation.SHUTDOWN_NODE: PowerAction.OFF}
 _LOCK_KINDS: Final = {Operation.START_NODE: LockKind.SCALE_UP, Operation.SHUTDOWN_NODE: LockKind.SCALE_DOWN}
 _DEFERRED_EVENT_REASONS: Final = {
     Operation.START_NODE: events.SCALE_UP_DEFERRED,
@@ -140,12 +139,11 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     if remaining:
         return Blocked.without_condition("DrainIncomplete", remaining, Effect.DELAY)
     digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_COMMAND_DIGEST)
-    command = build_power_command(
-        uncached.slot,
-        _POWER_ACTIONS[operation],
-        ctx.deps.options.jobs.driver_image(),
-        keep_relay_on=must_keep_relay_on(uncached),
-    )
+    image = ctx.deps.options.jobs.driver_image()
+    if operation is Operation.SHUTDOWN_NODE:
+        command = activity.build_shutdown_command(uncached, image)
+    else:
+        command = build_power_command(uncached.slot, PowerAction.ON, image, keep_relay_on=must_keep_relay_on(uncached))
     if digest != command.digest():
         return Blocked.without_condition(
             "JobOutdated",

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
-from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver, template_annotations
+from homelab_autoscaler.lifecycle.jobs.client import power_request_of, runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids
 from homelab_autoscaler.lifecycle.power_status.meters import record_meter_verdict
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.power.request import PowerAction, PowerRequest
+from homelab_autoscaler.power.request import PowerAction
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -92,8 +92,8 @@ class PowerConditionTracker:
             ConflictError: The slot changed, so the Job's verdict on its meters was not written.
         """
         result = self._pods.driver_exit(job)
-        if result is None:
-            return None
+        if result is None or result.result.activity is not None:
+            return result
         self._record_meters(snapshot, job, result)
         message = result.message or NO_RESULT_MESSAGE
         status: bool | None = None  # The condition's status: True if on, False if off and None for Unknown.
@@ -137,13 +137,8 @@ INDEX_DEVICE: Final = "device"
 
 def devices_of_job(job: Job) -> Iterable[str]:
     """Return a Job's `INDEX_DEVICE` keys. A Job that runs a script has none."""
-    raw = template_annotations(job).get(names.ANNOTATION_POWER_REQUEST)
-    if not raw:
-        return ()
-    try:
-        return {step.address for step in PowerRequest.from_json(raw).steps if step.address}
-    except ValueError:
-        return ()
+    request = power_request_of(job)
+    return {step.address for step in request.steps if step.address} if request else ()
 
 
 class DeviceCooldown:

@@ -26,17 +26,19 @@ from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.jobs.client import template_annotations
+from homelab_autoscaler.lifecycle.jobs.client import power_request_of
 from homelab_autoscaler.lifecycle.jobs.command import (
     build_access_check_command,
+    build_activity_check_command,
     build_mac_lookup_command,
     build_power_probe_command,
+    check_request,
     with_transcript,
 )
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status.condition import NO_RESULT_MESSAGE
-from homelab_autoscaler.power.request import PowerAction, PowerRequest
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import MAX_MESSAGE_LENGTH, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
@@ -58,6 +60,10 @@ INDEX_PROBE_SLOT: Final = "probed"
 """Index of probe Jobs by `<namespace>/<slot>`."""
 MAC_PROBE_PREFIX: Final = "mac-"
 """A `probe` annotation value with this prefix looks for the machine's MAC address instead of its power state."""
+ACTIVITY_PROBE_PREFIX: Final = "activity-"
+"""A value with this prefix runs the activity check. Its answer is only for the user, and allows no power-off."""
+NO_LOGINS_PROBE_PREFIX: Final = "no-logins-"
+"""Like `ACTIVITY_PROBE_PREFIX`, but the check ignores logins."""
 DEBUG_PROBE_PREFIX: Final = "debug-"
 """A value with this prefix, which may follow `MAC_PROBE_PREFIX`, also writes a transcript to the log of the pod."""
 _NO_DEVICE_MESSAGE: Final = "the slot has no power driver to check. Scripts cannot be checked without running them"
@@ -68,13 +74,18 @@ _RECENT_CHANGE_FACTOR: Final = 3
 """A power change that is older than this multiple of `Settings.probe_after` is no longer probed."""
 
 
-def slot_of_probe(job: Job) -> Iterable[str]:
+def slot_of_probe(job: Job, job_type: str = names.JOB_TYPE_PROBE) -> Iterable[str]:
     """Return a probe Job's `INDEX_PROBE_SLOT` key. Other Jobs have none."""
     owner = job.metadata.controller_owner()
-    is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == names.JOB_TYPE_PROBE
+    is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == job_type
     if is_probe and owner is not None and owner.kind == "Node":
         return (f"{job.namespace}/{owner.name}",)
     return ()
+
+
+def probe_type_prefix(trigger: str) -> str:
+    """Return the prefix of a `probe` annotation that selects the type of probe, or "" for power control."""
+    return next(filter(trigger.startswith, (MAC_PROBE_PREFIX, ACTIVITY_PROBE_PREFIX, NO_LOGINS_PROBE_PREFIX)), "")
 
 
 def is_debug_request(trigger: str) -> bool:
@@ -126,10 +137,8 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
 
 
 def _has_transcript(job: Job) -> bool:
-    try:
-        return PowerRequest.from_json(template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")).debug
-    except ValueError:
-        return False
+    request = power_request_of(job)
+    return request is not None and request.debug
 
 
 def _start_probe_if_due(
@@ -153,19 +162,22 @@ def _start_probe_if_due(
         deps.jobs.delete(kept_job)
         return None  # So does the deletion.
     image = deps.options.jobs.driver_image()
-    if not user_requested:
-        command = build_power_probe_command(slot, image)
-    elif trigger.startswith(MAC_PROBE_PREFIX):
-        command = build_mac_lookup_command(slot, image)
-    else:
-        command = build_access_check_command(slot, image)
-    if command is not None and user_requested and is_debug_request(trigger):
-        command = with_transcript(command)
+    command = _requested_command(slot, trigger, image) if user_requested else build_power_probe_command(slot, image)
     started = ProbeRecord(
         request=trigger, started_at=snapshot.now, job_uid=record.job_uid, mismatches=record.mismatches
     )
     _start_probe(deps, slot, command, started)
     return None
+
+
+def _requested_command(slot: Node, trigger: str, image: str) -> PowerCommand | None:
+    prefix, check = probe_type_prefix(trigger), check_request(slot)
+    if prefix in {ACTIVITY_PROBE_PREFIX, NO_LOGINS_PROBE_PREFIX} and check is not None:
+        check = replace(check, ignores_logins=prefix == NO_LOGINS_PROBE_PREFIX)
+        return build_activity_check_command(slot, check, image)
+    build = build_mac_lookup_command if prefix == MAC_PROBE_PREFIX else build_access_check_command
+    command = build(slot, image)
+    return with_transcript(command) if command is not None and is_debug_request(trigger) else command
 
 
 def _next_probe_at(settings: Settings, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
@@ -232,8 +244,10 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
             watts=result.watts,
             mac_address=result.mac_address,
         )
+        if result.activity is not None:
+            answered = replace(answered, activity=result.activity, message=result.message, mismatches=record.mismatches)
         _write_record(deps, snapshot.slot, answered)
-        if answered.mismatches == _MISMATCH_THRESHOLD:
+        if record.mismatches < answered.mismatches == _MISMATCH_THRESHOLD:
             deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, answered.message)
     if not _has_transcript(job):  # Such a Job stays until its TTL ends or the next probe is due.
         deps.jobs.delete(job)

@@ -22,12 +22,11 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import activity, events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
-from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.lock import LockKind
@@ -39,7 +38,6 @@ from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
@@ -165,6 +163,12 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
         _write_record(ctx, record)
     refreshed = replace(snapshot, node=uncached.node, heartbeat=uncached.heartbeat)
     _run_drain_step(ctx, refreshed)
+
+
+def wait_until_idle(ctx: TransitionContext) -> None:
+    """Wait with the drained Node until the activity check finds the machine idle."""
+    if (wait := activity.find_job_wait(ctx.snapshot)) is not None:
+        raise RequeueError(ctx.deps.after_retry_interval(ctx.snapshot.now), wait)
 
 
 def drain_node_again(ctx: TransitionContext) -> None:
@@ -339,5 +343,5 @@ def _write_record(ctx: TransitionContext, record: ShutdownRecord) -> None:
 def _job_manifest(ctx: TransitionContext, name: str) -> JsonObject:
     options = ctx.deps.options.jobs
     pool_nodes = ctx.deps.pool_node_names()
-    command = build_power_command(ctx.slot, PowerAction.OFF, options.driver_image())
+    command = activity.build_shutdown_command(replace(ctx.snapshot, slot=ctx.slot), options.driver_image())
     return build_job(name, names.JOB_TYPE_SHUTDOWN, ctx.slot, ctx.claim, command, options, pool_nodes)

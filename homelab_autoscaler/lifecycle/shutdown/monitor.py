@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.driver_catalog import reports_state
 from homelab_api.meta import format_duration
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import activity, events, power_on
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
@@ -25,6 +25,7 @@ from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import NotFoundError, get_or_none
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
@@ -148,13 +149,24 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
         )
         if end.event is EndEvent.JOB_COMPLETED:
             ended_record = _with_ended_boot(ctx, ended_record, renewed_at)
-        annotations |= ended_record.to_annotation()
+        annotations |= ended_record.to_annotation() | _activity_changes(ctx, slot, job)
     if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
         annotations |= pending_shutdown.completed_annotation(slot, ended_at)
         renewed_at = renewed_at if power_on.detects_wake(ctx.snapshot) else ""
         shut_down = power_on.record_after_shutdown(PowerOnRecord.read(slot), ctx.snapshot, renewed_at)
         annotations |= PowerOnRecord.changes(slot, shut_down)
     ctx.deps.locks.release_and_annotate(slot, annotations)
+
+
+def _activity_changes(ctx: TransitionContext, slot: Node, job: Job) -> dict[str, str | None]:
+    """Store the answer of an activity check that has stopped the Job. A successful shutdown ends any use."""
+    if job.succeeded:
+        return ActivityRecord.changes(slot, None)
+    driver_exit = ctx.deps.pods.observed_exit(job)
+    if driver_exit is None or driver_exit.result.activity is None:
+        return {}
+    record = activity.record_with_answer(replace(ctx.snapshot, slot=slot), job, driver_exit.result, ctx.deps.settings)
+    return ActivityRecord.changes(slot, record)
 
 
 def _renewal_at_confirmed_power_off(ctx: TransitionContext, job: Job) -> str:

@@ -10,6 +10,7 @@ from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND
 from homelab_autoscaler.controllers.intents import intent_table
 from homelab_autoscaler.demand.idle import stored_need
+from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.handover import find_successor_request
@@ -38,6 +39,8 @@ def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: dateti
     blocked = next(all_blockers(inputs, assume_due=True), None)
     if blocked is None:
         return "The claim expires, and the machine is drained and powered off."
+    if blocked.reason == activity.CHECKING.reason:
+        return "The claim expires, and the machine is drained and powered off when it is not in use."
     if request := find_successor_request(IntentInput(expired, settings, state)):
         if request.source is WAKE_ON_DEMAND:
             return f"The claim expires. The machine stays on for as long as a pod needs it. {stored_need(claim)}"

@@ -40,7 +40,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.demand.idle import stored_need
 from homelab_autoscaler.demand.idle_claims import is_released_when_idle
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -105,6 +105,7 @@ def explain_slot(
     maintenance = maintenance_report(snapshot, settings, others)
     next_step = (
         _next_step_for_owner(snapshot, status)
+        or _next_step_if_in_use(snapshot)
         or _next_step_if_kept_off(snapshot, status)
         or _next_step(snapshot, status, closed_schedule)
     )
@@ -170,6 +171,8 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
         DisplayStatus.UNMANAGED: f"is not managed by the operator. {sentence(config_error)}",
         DisplayStatus.UNKNOWN: f"may be on or off. It has no heartbeat, and no shutdown was confirmed. {blocker}",
     }
+    if wait := activity.reported_wait(snapshot.slot):
+        predicates[DisplayStatus.READY] = f"stays on although no pod needs it. {sentence(wait.message)}"
     return f"{snapshot.slot.name} {predicates[status]}".strip()
 
 
@@ -197,6 +200,12 @@ def _next_step_for_owner(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
     if snapshot.freeze is not None or not snapshot.is_recorded_as_owners or status not in _RELEASED_STATUSES:
         return ""
     return "Its owner powered it on, so the operator drains it, reclaims it for its owner and leaves it on."
+
+
+def _next_step_if_in_use(snapshot: SlotSnapshot) -> str:
+    if activity.reported_wait(snapshot.slot) is None:
+        return ""
+    return "The operator keeps running its activity check, and powers it off when it is idle and no pod needs it."
 
 
 def _next_step_if_kept_off(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
@@ -342,6 +351,8 @@ def _actions(
     if status in {DisplayStatus.RECLAIMED, DisplayStatus.UNMANAGED}:
         return
     yield from _claim_actions(snapshot, status, commands, closed_schedule)
+    if activity.reported_wait(slot):
+        yield commands.suggest("Power it off anyway, which can lose unsaved work", "unclaim", slot.name, "--force")
     if snapshot.is_reclaimable:
         yield commands.suggest("Take the machine out of the cluster for its owner", "reclaim", slot.name)
 

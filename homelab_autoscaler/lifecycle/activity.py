@@ -1,0 +1,149 @@
+"""Decides whether a slot's activity check keeps its machine on. See docs/design/activity.md.
+
+Three places wait for an idle answer: the idle release, the shutdown guards before the cordon, and the shutdown after
+its drain. Each reports a `Waiting` condition, for which `controllers/slot/activity.py` runs the check. A driver's
+shutdown Job then asks once more. This module writes nothing.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.claim.takeover import Stage, Taker
+from homelab_autoscaler.lifecycle.jobs.client import power_request_of
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command, check_request
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import Job
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.intent import SourceState
+    from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.power.request import CheckRequest
+    from homelab_autoscaler.power.result import PowerResult
+    from homelab_autoscaler.settings import Settings
+
+IN_USE: Final = "InUse"
+UNKNOWN: Final = "ActivityUnknown"
+CHECKING: Final = new_condition(SlotCondition.WAITING, True, "CheckingActivity", "checking whether it is in use")
+_RECENTLY_USED: Final = "it was recently in use, so it stays on until a second check in a row finds it idle"
+MAX_ANSWER_AGE: Final = timedelta(minutes=5)
+MAX_ANSWER_AGE_FOR_SCRIPT: Final = timedelta(seconds=10)
+
+
+def find_wait(
+    slot: Node, now: datetime, max_age: timedelta = MAX_ANSWER_AGE, *, kubelet_silent: bool = False
+) -> Condition | None:
+    """Return why the check keeps the machine on, or None. `CHECKING` means that a new answer is needed now."""
+    if slot.spec.activity_check is None:
+        return None
+    record = ActivityRecord.read(slot)
+    applies = record.kubelet_silent == kubelet_silent and record.ignored_logins == _ignores_logins(slot, now)
+    if record.answer is None or record.answered_at is None or not applies:
+        return CHECKING
+    if record.answer is Activity.IN_USE:
+        return new_condition(SlotCondition.WAITING, True, IN_USE, f"in use: {record.message}")
+    is_hung_or_off = record.answer is Activity.UNREACHABLE and kubelet_silent and not record.last_seen_in_use
+    if record.answer is not Activity.IDLE and not is_hung_or_off:
+        message = f"it may be in use, because its activity check failed: {record.message}"
+        return new_condition(SlotCondition.WAITING, True, UNKNOWN, message)
+    if record.recently_used and not is_hung_or_off and _active_test(slot, now) is None:
+        return new_condition(SlotCondition.WAITING, True, IN_USE, _RECENTLY_USED)
+    return None if now - record.answered_at <= max_age else CHECKING
+
+
+def find_shutdown_wait(snapshot: SlotSnapshot, max_age: timedelta = MAX_ANSWER_AGE) -> Condition | None:
+    """Like `find_wait`, for a machine that no claim requests."""
+    if snapshot.slot.spec.activity_check is None or snapshot.overrides_use:
+        return None
+    return find_wait(snapshot.slot, snapshot.now, max_age, kubelet_silent=bool(snapshot.heartbeat_lost))
+
+
+def find_job_wait(snapshot: SlotSnapshot) -> Condition | None:
+    """Like `find_shutdown_wait`, directly before the Job starts."""
+    return find_shutdown_wait(snapshot, MAX_ANSWER_AGE_FOR_SCRIPT if runs_script(snapshot.slot) else MAX_ANSWER_AGE)
+
+
+def runs_script(slot: Node) -> bool:
+    """Return whether the shutdown Job begins with a user's container, which does not run the check."""
+    shutdown = slot.spec.power.shutdown if slot.spec.power else None
+    return slot.spec.shutdown_pod_spec is not None or (shutdown is not None and shutdown.before is not None)
+
+
+def reported_wait(slot: Node) -> Condition | None:
+    """Return the slot's condition if it reports that use or a failed check keeps the machine on."""
+    return next((entry for entry in slot.status.conditions if entry.reason in {IN_USE, UNKNOWN}), None)
+
+
+def must_pods_leave(snapshot: SlotSnapshot, operator: SourceState) -> bool:
+    """Return whether the node is drained even while it is in use, because no pod could keep the machine on."""
+    slot = snapshot.slot
+    if slot.deleting or slot.spec.paused or is_under_test(slot) or operator.schedule_objection(snapshot, None):
+        return True
+    return snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NONE, Taker.USER}
+
+
+def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, settings: Settings) -> ActivityRecord:
+    """Return the slot's record with the answer of a Job that has ended."""
+    previous, request = snapshot.activity, power_request_of(job)
+    at = min(job_ended_at(job) or snapshot.now, snapshot.now).replace(microsecond=0)
+    record = replace(
+        previous,
+        answer=result.activity or Activity.UNKNOWN,
+        message=result.message,
+        answered_at=at,
+        job_uid=job.uid,
+        kubelet_silent=bool(snapshot.heartbeat_lost),
+        ignored_logins=bool(request and request.check and request.check.ignores_logins),
+    )
+    if record.answer is Activity.IN_USE:
+        return replace(record, last_seen_in_use=True, recently_used=True)
+    if record.answer is not Activity.IDLE or record.ignored_logins:
+        return record
+    # Two answers in quick succession could both fall into one short logout.
+    is_apart = (at - (previous.answered_at or at)).total_seconds() >= settings.activity_interval / 2
+    is_second = previous.answer is Activity.IDLE and not previous.ignored_logins and is_apart
+    return replace(record, last_seen_in_use=False, recently_used=previous.recently_used and not is_second)
+
+
+def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
+    """Return the check as it applies now, or None if the slot has none or it is overridden."""
+    check = check_request(snapshot.slot)
+    if check is None or snapshot.overrides_use:
+        return None
+    return replace(
+        check,
+        ignores_logins=_ignores_logins(snapshot.slot, snapshot.now),
+        allows_unreachable=bool(snapshot.heartbeat_lost) and not snapshot.activity.last_seen_in_use,
+    )
+
+
+def build_shutdown_command(snapshot: SlotSnapshot, image: str) -> PowerCommand:
+    """Return the slot's power-off command, with its check or its override."""
+    command = build_power_command(snapshot.slot, PowerAction.OFF, image)
+    if command.request is None:
+        return command
+    request = replace(command.request, check=current_check(snapshot), overrides_use=snapshot.overrides_use)
+    return replace(command, request=request)
+
+
+def _active_test(slot: Node, now: datetime) -> PowerTest | None:
+    test = PowerTest.read(slot)
+    return test if test is not None and test.is_active(now) else None
+
+
+def _ignores_logins(slot: Node, now: datetime) -> bool:
+    test = _active_test(slot, now)
+    return test is not None and test.ignores_logins

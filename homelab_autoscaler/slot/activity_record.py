@@ -1,0 +1,45 @@
+"""The answers of a slot's activity check. `lifecycle/activity.py` decides what they mean for a power-off."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from homelab_api import names
+from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.slot.record import Flag, RecordWithDefaults, Text, Time
+
+
+@dataclass(frozen=True)
+class ActivityRecord(RecordWithDefaults):
+    """The latest answer of `spec.activityCheck`. A successful shutdown removes it."""
+
+    annotation = f"{names.GROUP}/activity-record"
+    operator_only = True
+
+    due_since: Time | None = None
+    """Since when the machine would have been released or powered off without the check."""
+    answer: Activity | None = None
+    """The latest answer since then."""
+    message: Text = ""
+    """What uses the machine, or why the check failed."""
+    answered_at: Time | None = None
+    """When the Job with that answer ended."""
+    job_uid: Text = ""
+    """That Job, so that its answer counts only once."""
+    kubelet_silent: Flag = False
+    """The kubelet had no heartbeat at that time."""
+    ignored_logins: Flag = False
+    """The check ignored logins, for a power test."""
+    last_seen_in_use: Flag = False
+    """The last check that worked found the machine in use."""
+    recently_used: Flag = False
+    """The machine was in use, and has not been idle for two checks in a row since."""
+
+    @property
+    def reports_use_or_failure(self) -> bool:
+        """Whether the latest answer is in use, unknown, or only the first idle one after use."""
+        return self.answer is not None and (self.answer is not Activity.IDLE or self.recently_used)
+
+    def without_answer(self) -> ActivityRecord:
+        """Return the record for a machine that is needed again or is off. Only its past use still matters."""
+        return ActivityRecord(last_seen_in_use=self.last_seen_in_use, recently_used=self.recently_used)
