@@ -163,6 +163,10 @@ DRIVERS: Final = {
     ),
 }
 """The drivers by their field name under `spec.power`. The CRD's rules and messages list them in this order."""
+CHECK_METHODS: Final = ("ssh", "http")
+"""The fields of `spec.activityCheck`. Each one connects like the driver of the same name."""
+CHECK_USER: Final = "homelab-check"
+"""The default user of an activity check over SSH."""
 
 STARTUP_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.powers_on)
 SHUTDOWN_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.powers_off)

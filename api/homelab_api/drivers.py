@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 
 from pydantic import Field
 
-from homelab_api.driver_catalog import PLUG_IS_BUTTON
-from homelab_api.http_requests import HttpCommand, HttpMeter, HttpStatus
+from homelab_api.driver_catalog import CHECK_USER, PLUG_IS_BUTTON
+from homelab_api.http_requests import HttpCommand, HttpMeter, HttpQuery, HttpStatus, StateValues
 from homelab_api.meta import KubeModel
 from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, LabelValue, ListType, OneOf
 
@@ -134,7 +134,7 @@ class SshLogin(KubeModel):
 class SshCheck(SshLogin):
     """Settings for an activity check over SSH. It needs a key that cannot power the machine off."""
 
-    user: Annotated[str, Bounds(min_length=1, max_length=64)] = "homelab-check"
+    user: Annotated[str, Bounds(min_length=1, max_length=64)] = CHECK_USER
     """User to log in as."""
     command: Annotated[str, Bounds(max_length=4096)] = ""
     """Command that prints `idle` or `in use: REASON`. Defaults to the script that `init` installs."""
@@ -277,8 +277,39 @@ class HttpAuth(StrEnum):
     BEARER = "bearer"
 
 
+_AUTH_RULE = CelRule("!has(self.auth) || has(self.secretName)", "auth requires a Secret: set secretName")
+
+
 class HttpCheck(HttpDeviceSettings):
-    """Settings for an activity check over HTTP."""
+    """Settings for an activity check over HTTP. A value that is in neither list keeps the machine on."""
+
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        *HttpDeviceSettings.rules,
+        _AUTH_RULE,
+        CelRule(
+            "self.request.path.startsWith('/') && !self.request.path.contains('#')",
+            "start the path with a slash, and write # as %23",
+            field_path=".request.path",
+        ),
+        CelRule(
+            "!self.idleValues.exists(idle, self.inUseValues.exists(used, used.lowerAscii() == idle.lowerAscii()))",
+            "inUseValues and idleValues have a value in common: remove it from one list",
+            field_path=".idleValues",
+        ),
+    )
+
+    secret_name: DnsSubdomain | None = None
+    """Secret with the credentials for `auth`, and with the values for `$(secret.KEY)`."""
+    auth: HttpAuth | None = None
+    """Log in with the Secret's `username` and `password`, or with its `token` for `bearer`."""
+    request: HttpQuery
+    """Request that reads the value. It must change nothing."""
+    in_use_values: StateValues
+    """Values that mean in use. Case is ignored."""
+    idle_values: StateValues
+    """Values that mean idle. Case is ignored."""
+    reason_field: Annotated[str | None, Bounds(min_length=1, max_length=256)] = None
+    """Dotted path to the reason in a JSON response, for example `attributes.friendly_name`."""
 
 
 class Http(HttpDeviceSettings, Relay):
@@ -304,7 +335,7 @@ class Http(HttpDeviceSettings, Relay):
             "!has(self.toggle) || !self.toggle || has(self.status)",
             "a toggle is sent only if the state is known: set status",
         ),
-        CelRule("!has(self.auth) || has(self.secretName)", "auth requires a Secret: set secretName"),
+        _AUTH_RULE,
     )
 
     secret_name: DnsSubdomain | None = None

@@ -13,7 +13,7 @@ from homelab_api.schema import Bounds, ListType, OneOf
 SECRET_PLACEHOLDER: Final = re.compile(r"\$\(secret\.([-.\w]+)\)")
 """Stands for a value of the Secret. Helm would replace `{{ KEY }}` in a manifest, and Flux `${KEY}`."""
 _Expression = Annotated[str | None, Bounds(min_length=1, max_length=256)]
-_StateValues = Annotated[
+StateValues = Annotated[
     list[Annotated[str, Bounds(min_length=1, max_length=128)]], ListType("atomic"), Bounds(min_items=1, max_items=8)
 ]
 
@@ -52,9 +52,9 @@ class HttpQuery(HttpRequest):
 class HttpStatus(HttpQuery):
     """A request that reads the power state. A value that is in neither list means that the state is unknown."""
 
-    on_values: _StateValues
+    on_values: StateValues
     """Values that mean on. Case is ignored."""
-    off_values: _StateValues
+    off_values: StateValues
     """Values that mean off. Case is ignored."""
 
 

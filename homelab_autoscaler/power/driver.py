@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import KubeModel
     from homelab_autoscaler.power.meter import PowerDraw
+    from homelab_autoscaler.power.result import Activity
 
 _Parsed = TypeVar("_Parsed")
 _REQUEST_SHARE: Final = 0.75
@@ -90,6 +91,10 @@ class ConnectError(PowerError):
     code = ExitCode.CONNECTION
 
 
+class NoConnectionError(ConnectError):
+    """The host did not accept a TCP connection."""
+
+
 class CommandRejectedError(PowerError):
     """The device received the command and rejected it."""
 
@@ -134,6 +139,17 @@ class StoppedError(Exception):
     """The Job was asked to terminate, so no further command may be sent."""
 
 
+class NotIdleError(StoppedError):
+    """The activity check forbids any further command. The message is that of its answer."""
+
+
+class CommandGuard(Protocol):
+    """Decides whether a power-off command may be sent."""
+
+    def require_idle(self, *, is_shutting_down: bool) -> None:
+        """Raise `NotIdleError` if it may not. `is_shutting_down` is true if an earlier command may have had effect."""
+
+
 class DriverClock(Protocol):
     """The clock of a power Job. Its waits end when the Job is asked to terminate."""
 
@@ -167,7 +183,8 @@ class DriverContext:
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
         transcript: Drivers record here what they send and receive. It removes secrets itself.
-        mac_address, watts, watt_hours: See `PowerResult`.
+        mac_address, watts, watt_hours, activity: See `PowerResult`.
+        idle_guard: The activity check of a shutdown, or None.
         meter_verdict: Which meters this Job has verified, and whether it found one unreliable.
         addresses: The IP address at which `connect` has reached each host.
     """
@@ -190,6 +207,9 @@ class DriverContext:
         self.mac_address = ""
         self.watts: float | None = None
         self.watt_hours: float | None = None
+        self.activity: Activity | None = None
+        self.idle_guard: CommandGuard | None = None
+        self._is_sending = self._sent_before = False
         self.meter_verdict = MeterVerdict()
         self.addresses: dict[str, str] = {}
         self._redactor = Redactor()
@@ -265,6 +285,11 @@ class DriverContext:
         """Return whether a Secret has a value for the key that is not blank."""
         return bool((self._read_secret(name, key) or b"").strip())
 
+    def secret_keys(self, name: str) -> list[str]:
+        """Return the keys of a Secret, in alphabetical order."""
+        files = self._secrets[name].glob("*") if name in self._secrets else ()
+        return sorted(path.name for path in files if path.is_file())
+
     def _read_secret(self, name: str, key: str) -> bytes | None:
         if name not in self._secrets or not (self._secrets[name] / key).is_file():
             return None
@@ -273,9 +298,7 @@ class DriverContext:
         return value
 
     def _missing_key_error(self, name: str, key: str) -> SettingError:
-        files = self._secrets[name].glob("*") if name in self._secrets else ()
-        present = sorted(path.name for path in files if path.is_file())
-        if present:
+        if present := self.secret_keys(name):
             return SettingError(f'Secret "{name}" has no key "{key}", only {", ".join(present)}. Add the key')
         # A probe mounts a missing Secret as an empty directory.
         return SettingError(
@@ -283,8 +306,14 @@ class DriverContext:
         )
 
     def raise_if_stopped(self) -> None:
-        """Raise `StoppedError` if the Job was asked to terminate. Call it between a slow login and the command."""
+        """Raise `StoppedError` if the Job was asked to terminate."""
         self.clock.wait(0)
+
+    def before_send(self) -> None:
+        """Like `raise_if_stopped`, but also repeat an outdated activity check. Call it between login and command."""
+        if self.idle_guard and self._is_sending:
+            self.idle_guard.require_idle(is_shutting_down=self._sent_before)
+        self.raise_if_stopped()
 
     def mark_command_delivered(self) -> None:
         """Record that the command was sent, so a later `SettingError` or `ConnectError` becomes `UnconfirmedError`."""
@@ -311,8 +340,12 @@ class DriverContext:
         except StoppedError:
             self.command_sent = sent_before
             raise
+        self._is_sending, self._sent_before = True, sent_before
         try:
             yield
+        except NotIdleError:
+            self.command_sent = sent_before or self._command_delivered or self._may_be_shutting_down
+            raise
         except (StoppedError, UnconfirmedError, DeviceUnavailableError):
             raise
         except PowerError as error:
@@ -322,6 +355,8 @@ class DriverContext:
             raise
         except Exception as error:
             raise UnconfirmedError(f"the command ended with an unexpected {type(error).__name__}") from error
+        finally:
+            self._is_sending = False
 
 
 def _single_line(text: str) -> str:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from pydantic import TypeAdapter, ValidationError, with_config
 from pydantic.alias_generators import to_camel
 
+from homelab_api.driver_catalog import CHECK_USER
 from homelab_api.meta import JsonObject  # noqa: TC001 - pydantic evaluates the annotations
 
 if TYPE_CHECKING:
@@ -111,12 +112,55 @@ class CheckRequest:
         sleeps: The shutdown only suspends the machine.
         ignores_logins: A user has confirmed a power test although users are logged in.
         allows_unreachable: For a shutdown, whether it continues if the check cannot connect.
+        shutdown: The shutdown's steps of the same method. The check must not use their key, user or request.
+        script_secrets: The Secrets of a custom shutdown pod. The check must not use a key from them.
     """
 
     step: DriverStep
     sleeps: bool = False
     ignores_logins: bool = False
     allows_unreachable: bool = False
+    shutdown: tuple[DriverStep, ...] = ()
+    script_secrets: tuple[str, ...] = ()
+
+    def shutdown_secrets(self) -> list[str]:
+        """Return the Secrets that may contain an SSH key which powers the machine off."""
+        of_drivers = (name for step in self.shutdown for _, name in step.secrets())
+        return [*of_drivers, *self.script_secrets] if self.step.driver == "ssh" else []
+
+    def conflicts(self) -> Iterator[tuple[str, str]]:
+        """Yield (field path, problem and fix) for each setting with which the check could power the machine off."""
+        own, found = self.step.settings, {}
+        if own.get("secretName") in self.shutdown_secrets():
+            found["secretName"] = own["secretName"], "Create a separate key and Secret for the check"
+        for other in (step.settings for step in self.shutdown):
+            if self.step.driver == "http":
+                if _http_request(own, "request") == _http_request(other, "powerOff"):
+                    found["request"] = own.get("request", {}).get("path"), "Use a request that changes nothing"
+                continue
+            user = own.get("user", CHECK_USER)
+            if user == other.get("user", "root") and _may_be_same_host(own, other) and not own.get("allowSharedUser"):
+                found["user"] = (
+                    user,
+                    "Use another user, or set allowSharedUser: true if sshd has no ForceCommand for it",
+                )
+            if own.get("command") and own["command"] == other.get("command"):
+                found["command"] = own["command"], "Use a command that changes nothing"
+        for field, (value, fix) in found.items():
+            problem = f'the shutdown also uses "{value}", so the check could power the machine off'
+            yield f"spec.activityCheck.{self.step.driver}.{field}", f"{problem}. {fix}"
+
+
+def _http_request(settings: JsonObject, name: str) -> tuple[str, str, str]:
+    request = settings.get(name, {})
+    url = settings.get("address", "").rstrip("/") + request.get("path", "")
+    return request.get("method", "GET"), url, request.get("body", "")
+
+
+def _may_be_same_host(check: JsonObject, shutdown: JsonObject) -> bool:
+    """A machine can have several names and host keys, so only `otherHost` shows that two hosts may differ."""
+    has_same_key = check.get("hostKey", "").split()[:2] == shutdown.get("hostKey", "").split()[:2]
+    return not shutdown.get("otherHost") or has_same_key or check.get("host") == shutdown.get("host")
 
 
 @with_config(alias_generator=to_camel)  # This also applies to the steps.

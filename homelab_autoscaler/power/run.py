@@ -21,10 +21,12 @@ from pydantic import ValidationError
 
 from homelab_api.addresses import invalid_addresses
 from homelab_api.driver_catalog import is_relay
+from homelab_autoscaler.power.activity import IdleGuard, ask
 from homelab_autoscaler.power.driver import (
     CommandFailedError,
     DeviceState,
     DriverContext,
+    NotIdleError,
     PowerError,
     SettingError,
     StoppedError,
@@ -114,6 +116,8 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
     )
     try:
         text = run_steps(request, context, evidence, deadline)
+    except NotIdleError as error:
+        return ExitCode.UNCONFIRMED if context.command_sent else ExitCode.INHIBITED, str(error)
     except StoppedError:
         return _stopped_result(context)
     except PowerError as error:
@@ -126,7 +130,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
 
 
 def _stopped_result(context: DriverContext) -> tuple[ExitCode, str]:
-    context.was_stopped = True
+    context.was_stopped, context.activity = True, None
     if context.command_sent:
         return ExitCode.UNCONFIRMED, "the Job was stopped after it sent a command, so the result is unknown"
     return ExitCode.REJECTED, "the Job was stopped before it sent a command"
@@ -134,6 +138,8 @@ def _stopped_result(context: DriverContext) -> tuple[ExitCode, str]:
 
 def _change_power(request: PowerRequest, context: DriverContext, evidence: Evidence, deadline: float) -> str:
     """Power the machine on or off, and return the message of the last step."""
+    check = request.check if context.is_shutdown and not request.overrides_use else None
+    context.idle_guard = guard = IdleGuard(check, context) if check else None
     _measure_before_shutdown(request.steps, context, evidence, deadline)
     *earlier_steps, last_step = request.steps
     for number, step in enumerate(earlier_steps, start=1):
@@ -152,6 +158,8 @@ def _change_power(request: PowerRequest, context: DriverContext, evidence: Evide
             succeeded = False  # Only the last step has to confirm the result.
         if not is_relay(step.driver, step.settings):
             evidence.end_step(step.driver, succeeded=succeeded)
+            if guard and succeeded:
+                guard.is_reported_off = context.reported_state is DeviceState.OFF
         context.clock.wait(step.then_wait_seconds)
     return _run_step(request.action, last_step, context, evidence, deadline)
 
@@ -186,6 +194,10 @@ def _probe(request: PowerRequest, context: DriverContext, evidence: Evidence, de
     Raises:
         UnreachableError: The machine did not respond, and no device reports that it is off.
     """
+    if request.check:
+        context.transcript.start_step(request.check.step.driver, request.check.step.settings)
+        context.activity, message = ask(request.check, context, deadline)
+        return message
     messages = []
     unreachable = None
     for step in request.steps:
@@ -290,6 +302,7 @@ def build_result(code: ExitCode, text: str, context: DriverContext) -> PowerResu
         watt_hours=context.watt_hours,
         verified_meters=tuple(sorted(context.meter_verdict.verified)),
         meter_unreliable=context.meter_verdict.unreliable,
+        activity=context.activity,
     )
 
 

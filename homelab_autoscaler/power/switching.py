@@ -249,6 +249,7 @@ class PowerSwitcher:
         """Send a command once. Return None if it was accepted, or the error if it may still have taken effect."""
         if self._removes_power(command):
             self._require_evidence()
+        self._require_idle(command)
         self._state = None  # Readings from before the command do not confirm it.
         try:
             with self._driver.context.sending_command():
@@ -258,6 +259,19 @@ class PowerSwitcher:
         except PowerError as error:
             return error
         return None
+
+    def _require_idle(self, command: Callable[[], None]) -> None:
+        """Run the activity check, if any. If that takes long, confirm the other conditions of the command again."""
+        context, state, asked_at = self._driver.context, self._state, self._clock.monotonic()
+        if context.idle_guard is None:
+            return
+        context.idle_guard.require_idle(is_shutting_down=context.command_sent)
+        if self._clock.monotonic() - asked_at <= SETTLE_PERIOD:
+            return
+        if self._removes_power(command):
+            self._require_evidence()
+        if self._driver.is_toggle(command) and self._read() is not state:
+            raise CommandRejectedError("the power button was not pressed, because the state changed in the meantime")
 
     def _removes_power(self, command: Callable[[], None]) -> bool:
         return command == self._driver.force_off

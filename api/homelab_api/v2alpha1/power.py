@@ -17,6 +17,7 @@ from pydantic import Field
 from pydantic.alias_generators import to_snake
 
 from homelab_api.driver_catalog import (
+    CHECK_METHODS,
     DRIVERS,
     PLUG_IS_BUTTON,
     RELAY_DRIVERS,
@@ -265,7 +266,7 @@ class PowerOff(Placement):
 class ActivityCheck(KubeModel):
     """How to ask a machine whether it is in use. Exactly one method must be set."""
 
-    rules: ClassVar[tuple[CelRule, ...]] = (_exactly_one(("ssh", "http")),)
+    rules: ClassVar[tuple[CelRule, ...]] = (_exactly_one(CHECK_METHODS),)
 
     ssh: Annotated[JsonObject | None, _driver_schema("SshCheck")] = None
     """Run a command over SSH."""

@@ -5211,13 +5211,111 @@ spec:
                         description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange,
                           small keys and unsafe renegotiation.'
                         type: boolean
+                      secretName:
+                        description: Secret with the credentials for `auth`, and with the values for `$(secret.KEY)`.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                          message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                            or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                            dashes and dots, with a letter or digit at each end'''
+                      auth:
+                        description: Log in with the Secret's `username` and `password`, or with its `token` for
+                          `bearer`.
+                        type: string
+                        enum:
+                        - basic
+                        - digest
+                        - bearer
+                      request:
+                        description: Request that reads the value. It must change nothing.
+                        type: object
+                        properties:
+                          method:
+                            description: HTTP method.
+                            type: string
+                            enum:
+                            - GET
+                            - POST
+                            - PUT
+                            - PATCH
+                            - DELETE
+                            default: GET
+                          path:
+                            description: Path and query, starting with a slash.
+                            type: string
+                            maxLength: 1024
+                            minLength: 1
+                          headers:
+                            description: Additional headers.
+                            type: object
+                            additionalProperties:
+                              type: string
+                              maxLength: 1024
+                            maxProperties: 16
+                          body:
+                            description: Body. It is JSON unless `headers` has a `Content-Type`.
+                            type: string
+                            maxLength: 4096
+                          field:
+                            description: Dotted path to the value in a JSON response, for example `relays.0.ison`.
+                            type: string
+                            maxLength: 256
+                            minLength: 1
+                          pattern:
+                            description: Regular expression that finds the value in the response, or in `field`.
+                              Its first group is the value.
+                            type: string
+                            maxLength: 256
+                            minLength: 1
+                        required:
+                        - path
+                      inUseValues:
+                        description: Values that mean in use. Case is ignored.
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 128
+                          minLength: 1
+                        x-kubernetes-list-type: atomic
+                        minItems: 1
+                        maxItems: 8
+                      idleValues:
+                        description: Values that mean idle. Case is ignored.
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 128
+                          minLength: 1
+                        x-kubernetes-list-type: atomic
+                        minItems: 1
+                        maxItems: 8
+                      reasonField:
+                        description: Dotted path to the reason in a JSON response, for example `attributes.friendly_name`.
+                        type: string
+                        maxLength: 256
+                        minLength: 1
                     required:
                     - address
+                    - request
+                    - inUseValues
+                    - idleValues
                     x-kubernetes-validations:
                     - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
                         one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                       message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                         true; for http, set none of them'
+                    - rule: '!has(self.auth) || has(self.secretName)'
+                      message: 'auth requires a Secret: set secretName'
+                    - rule: self.request.path.startsWith('/') && !self.request.path.contains('#')
+                      message: 'start the path with a slash, and write # as %23'
+                      fieldPath: .request.path
+                    - rule: '!self.idleValues.exists(idle, self.inUseValues.exists(used, used.lowerAscii() == idle.lowerAscii()))'
+                      message: 'inUseValues and idleValues have a value in common: remove it from one list'
+                      fieldPath: .idleValues
                 x-kubernetes-validations:
                 - rule: '[has(self.ssh), has(self.http)].filter(one, one).size() == 1'
                   message: set exactly one of ssh, http

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.driver_catalog import (
+    CHECK_METHODS,
     PROBE_DRIVERS,
     SHUTDOWN_DRIVERS,
     STARTUP_DRIVERS,
@@ -155,8 +156,17 @@ def build_access_check_command(slot: Node, image: str) -> PowerCommand | None:
 def check_request(slot: Node) -> CheckRequest | None:
     """Return the slot's activity check, or None if it has none."""
     check, power = slot.spec.activity_check, slot.spec.power
-    steps = _configured_steps(check, ("ssh", "http")) if check else ()
-    return CheckRequest(steps[0], sleeps=bool(power and power.sleep)) if steps else None
+    steps = _configured_steps(check, CHECK_METHODS) if check else ()
+    if not steps:
+        return None
+    shutdown = driver_steps(power, PowerAction.OFF) if power else ()
+    volumes = slot.spec.shutdown_pod_spec.volumes if slot.spec.shutdown_pod_spec else ()
+    return CheckRequest(
+        steps[0],
+        sleeps=bool(power and power.sleep),
+        shutdown=tuple(step for step in shutdown if step.driver == steps[0].driver),
+        script_secrets=tuple(volume.secret_name for volume in volumes if volume.secret_name),
+    )
 
 
 def build_activity_check_command(slot: Node, check: CheckRequest, image: str) -> PowerCommand:
@@ -254,7 +264,9 @@ def configure_driver_container(
     Returns:
         The volumes to add to the pod.
     """
-    secret_names = sorted({name for step in request.steps for _, name in step.secrets()})
+    of_steps, check = {name for step in request.steps for _, name in step.secrets()}, request.check
+    of_check = {*dict(check.step.secrets()).values(), *check.shutdown_secrets()} if check else set()
+    secret_names = sorted(of_steps | of_check)
     secret_paths = {name: f"{SECRETS_PATH}/{name}" for name in secret_names}
     numbered_names = (f"{_SECRET_VOLUME_PREFIX}-{number}" for number in count())
     free_names = (name for name in numbered_names if name not in used_names)
@@ -270,10 +282,11 @@ def configure_driver_container(
     container["volumeMounts"] = [
         {"name": volume, "mountPath": secret_paths[name], "readOnly": True} for name, volume in volume_by_secret.items()
     ]
-    # A probe starts without its Secret, so that the driver can report the missing Secret at once.
-    optional = {"optional": True} if request.action is PowerAction.QUERY else {}
+    # A probe or an activity check starts without its Secret, so that it can report the missing Secret at once.
+    required = () if request.action is PowerAction.QUERY else of_steps
+    optional = {name: {} if name in required else {"optional": True} for name in secret_names}
     return [
-        {"name": volume, "secret": {"secretName": name, "defaultMode": _SECRET_FILE_MODE, **optional}}
+        {"name": volume, "secret": {"secretName": name, "defaultMode": _SECRET_FILE_MODE, **optional[name]}}
         for name, volume in volume_by_secret.items()
     ]
 

@@ -124,6 +124,11 @@ class HttpDriver(Driver):
             return "the settings are valid. Set status to also check the login and the state"
         return super().check(state)
 
+    def fetch(self, name: str, spec: HttpRequest) -> bytes:
+        """Send another request that changes nothing, and return the response's body. `name` is its field."""
+        self._requests[name] = self._build(name, spec)
+        return self._send(name, command=False)
+
     def close(self) -> None:
         """Close the connection."""
         self._http.close()
@@ -137,13 +142,7 @@ class HttpDriver(Driver):
             raise CommandFailedError(f"the response{explanation} does not match {name}.expect. See the device's log")
 
     def _query(self, name: str, spec: HttpQuery) -> str:
-        """Return the value that `field` and `pattern` select in the response, or "" if there is none."""
-        body = self._send(name, command=False)
-        text = json_text(decode_json(body), *spec.field.split(".")) if spec.field else body.decode("utf-8", "replace")
-        if spec.pattern:
-            match = re.search(spec.pattern, text)
-            text = (match and match[1 if match.re.groups else 0]) or ""
-        return text.strip()
+        return select_value(self._send(name, command=False), spec)
 
     def _send(self, name: str, *, command: bool) -> bytes:
         """Send a request, and return the body of a successful response."""
@@ -199,6 +198,15 @@ class HttpDriver(Driver):
         status = self._settings.status
         if status and set(map(str.casefold, status.on_values)) & set(map(str.casefold, status.off_values)):
             raise SettingError("status.onValues and status.offValues have a value in common. Remove it from one list")
+
+
+def select_value(body: bytes, spec: HttpQuery) -> str:
+    """Return the value that `field` and `pattern` select in a response, or "" if there is none."""
+    text = json_text(decode_json(body), *spec.field.split(".")) if spec.field else body.decode("utf-8", "replace")
+    if spec.pattern:
+        match = re.search(spec.pattern, text)
+        text = (match and match[1 if match.re.groups else 0]) or ""
+    return text.strip()
 
 
 def _fill(template: str, value_of: Callable[[str], str]) -> str:

@@ -204,7 +204,7 @@ class IpmiDriver(Driver):
         is_read = command == _GET_CHASSIS_STATUS
         timeout = self._resend_after if is_read else max(self._resend_after, _COMMAND_RESEND_AFTER)
         timeout = min(timeout, self.context.request_timeout() / 3)  # A lost packet must leave time for more attempts.
-        self.context.raise_if_stopped()
+        self.context.before_send()
         self.context.transcript.sent("Get Chassis Status" if is_read else "Chassis Control", data=data or None)
         sent_at = time.monotonic()
         try:

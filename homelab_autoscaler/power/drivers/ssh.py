@@ -26,6 +26,7 @@ from homelab_autoscaler.power.driver import (
     Driver,
     DriverContext,
     InhibitedError,
+    NoConnectionError,
     SettingError,
 )
 from homelab_autoscaler.power.replies import describe_error, is_no_response
@@ -60,13 +61,7 @@ class SshDriver(Driver):
         super().__init__(settings, context)
         self._settings = settings
         self._address = f"{settings.host}:{settings.port}"
-        secret_name = settings.secret_name
-        self._key = context.parse_secret(
-            secret_name,
-            "ssh-privatekey",
-            partial(asyncssh.import_private_key, passphrase=context.optional_secret(secret_name, "passphrase")),
-            "a private key, or its passphrase is wrong",
-        )
+        self._key = self._private_key(settings.secret_name)
         try:
             self._host_key = asyncssh.import_public_key(settings.host_key)
         except asyncssh.KeyImportError as error:
@@ -140,6 +135,49 @@ class SshDriver(Driver):
             self._connection.abort()
         self._loop.close()
 
+    def shares_key_with(self, secret_name: str, *, is_of_script: bool) -> bool:
+        """Return whether a Secret has the key of this login. A script's Secret may have it under any name."""
+        if not is_of_script:
+            return self._private_key(secret_name).public_data == self._key.public_data
+        for name in self.context.secret_keys(secret_name):
+            with suppress(SettingError):  # This import also reads the public part of a private key.
+                key = self.context.parse_secret(secret_name, name, asyncssh.import_public_key, "a key")
+                if key.public_data == self._key.public_data:
+                    return True
+        return False
+
+    def query(self, command: str) -> CommandOutput:
+        """Run a command that changes nothing. Raise a `PowerError` if it does not end or prints too much."""
+        return self._loop.run(self._query(self._log_in(), command))
+
+    async def _query(self, connection: asyncssh.SSHClientConnection, command: str) -> CommandOutput:
+        timeout, fix = self.context.request_timeout(), "Run it on that host to see why"
+        try:
+            async with asyncio.timeout(timeout):
+                channel, session = await connection.create_session(
+                    partial(_LimitedSession, connection), command, encoding=None
+                )
+                with suppress(BrokenPipeError):  # The command has already ended.
+                    channel.write_eof()
+                await channel.wait_closed()
+        except TimeoutError:
+            raise CommandFailedError(f"the command on {self._address} did not end in {timeout:.0f}s. {fix}") from None
+        except (asyncssh.Error, OSError):
+            raise ConnectError(f"{self._address} did not start the command. Check its sshd log") from None
+        assert isinstance(session, _LimitedSession)
+        if session.bytes_left < 0:
+            raise CommandFailedError(f"the command on {self._address} printed too much. {fix}")
+        status = None if channel.get_exit_signal() else channel.get_exit_status()
+        return CommandOutput(status, session.stdout, session.stderr.decode("utf-8", "replace"))
+
+    def _private_key(self, secret_name: str) -> asyncssh.SSHKey:
+        return self.context.parse_secret(
+            secret_name,
+            "ssh-privatekey",
+            partial(asyncssh.import_private_key, passphrase=self.context.optional_secret(secret_name, "passphrase")),
+            "a private key, or its passphrase is wrong",
+        )
+
     def _log_in(self) -> asyncssh.SSHClientConnection:
         if self._connection is None or self._connection.is_closed():
             self._probe_port()  # Tells a host that does not respond from a failed login.
@@ -190,7 +228,7 @@ class SshDriver(Driver):
             self.context.connect(self._settings.host, self._settings.port, _CONNECT_TIMEOUT).close()
         except OSError as error:
             self.context.transcript.note("no TCP connection:", describe_error(error))
-            error_class = _NoResponseError if is_no_response(error) else ConnectError
+            error_class = _NoResponseError if is_no_response(error) else NoConnectionError
             raise error_class(
                 f"cannot connect to {self._address} ({describe_error(error)}). Check host, port and the Helm value "
                 "networkPolicy.jobEgress"
@@ -198,7 +236,7 @@ class SshDriver(Driver):
 
     def _run(self, command: str) -> CommandOutput:
         connection = self._log_in()
-        self.context.raise_if_stopped()
+        self.context.before_send()
         self._command_sent = True
         return self._loop.run(self._execute(connection, command))
 
@@ -326,7 +364,21 @@ class _Session(asyncssh.SSHClientSession[bytes]):
             self.stdout = (self.stdout + data)[-_KEPT_STDOUT_BYTES:]
 
 
-class _NoResponseError(ConnectError):
+class _LimitedSession(_Session):
+    """Closes the connection as soon as the start of the output could be lost."""
+
+    def __init__(self, connection: asyncssh.SSHClientConnection) -> None:
+        self._connection = connection
+        self.bytes_left = _KEPT_STDOUT_BYTES
+
+    def data_received(self, data: bytes, datatype: asyncssh.DataType) -> None:
+        super().data_received(data, datatype)
+        self.bytes_left -= len(data)
+        if self.bytes_left < 0:
+            self._connection.abort()
+
+
+class _NoResponseError(NoConnectionError):
     """The host sent no response at all, not even a TCP reset."""
 
 

@@ -165,7 +165,7 @@ class TalosDriver(Driver):
         try:
             with self._connect(endpoint) as connection:
                 transcript.note(describe_tls(connection))
-                self.context.raise_if_stopped()
+                self.context.before_send()
                 reply = unary_call(connection, path, body, metadata=metadata, timeout=self._timeout())
             transcript.received("OK", *(tag.decode() for tag in _VERSION_TAG.findall(reply)[:1]))
         except (grpc.RpcError, ConnectionLostError) as error:

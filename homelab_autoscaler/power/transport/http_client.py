@@ -26,6 +26,7 @@ from homelab_autoscaler.power.driver import (
     ConnectError,
     CredentialsError,
     DeviceUnavailableError,
+    NoConnectionError,
     PowerError,
     UnconfirmedError,
 )
@@ -55,7 +56,7 @@ from homelab_autoscaler.power.transport.tls import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from homelab_api.drivers import HttpDeviceSettings
     from homelab_autoscaler.power.driver import DriverContext
@@ -131,9 +132,17 @@ class _LimitedResponse(http.client.HTTPResponse):
 class _LimitedHttpConnection(HTTPConnection):
     response_class = _LimitedResponse
 
+    def __init__(self, *args: Any, after_connect: Callable[[], None] | None, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._after_connect = after_connect
 
-class _LimitedHttpsConnection(HTTPSConnection):
-    response_class = _LimitedResponse
+    def connect(self) -> None:
+        super().connect()
+        if self._after_connect:
+            self._after_connect()
+
+
+class _LimitedHttpsConnection(_LimitedHttpConnection, HTTPSConnection):
     tls_description = ""
 
     def connect(self) -> None:
@@ -161,12 +170,13 @@ class LimitedAdapter(HTTPAdapter):
         self._transcript = transcript or Transcript(Redactor(), time.monotonic)  # A new one records nothing.
         self._tls_options = tls_options
         self.reuse_connections = True
+        self.after_connect: Callable[[], None] | None = None
 
     def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
         """Return a connection pool whose responses are limited."""
         pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
         pool.ConnectionCls = _LimitedHttpsConnection if pool.scheme == "https" else _LimitedHttpConnection
-        pool.conn_kw["socket_options"] = _SOCKET_OPTIONS
+        pool.conn_kw.update(socket_options=_SOCKET_OPTIONS, after_connect=self.after_connect)
         return pool
 
     def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> tuple[Any, Any]:
@@ -333,7 +343,11 @@ class DeviceClient:
         request.url = self._address + path
         # If a reused connection turned out to be closed, it would be unknown whether the command arrived.
         self._adapter.reuse_connections = not command
-        if command or request.method != "DELETE":  # A Job that is terminating may still clean up.
+        # Connecting, the TLS handshake and a Digest challenge can each be slow.
+        self._adapter.after_connect = self._context.before_send if command and self._context.idle_guard else None
+        if command:
+            self._context.before_send()
+        elif request.method != "DELETE":  # A Job that is terminating may still clean up.
             self._context.raise_if_stopped()
         # The handlers raise `from None`, because errors from `requests` contain the URL, which may contain a password.
         try:
@@ -346,7 +360,7 @@ class DeviceClient:
             self._context.transcript.note("no response:", describe_error(cause))
             never_connected = isinstance(cause, NewConnectionError | ConnectTimeoutError)
             if not command or never_connected:
-                raise ConnectError(
+                raise (NoConnectionError if never_connected else ConnectError)(
                     f"cannot connect to {self._address} ({describe_error(cause)}). Check address and the Helm "
                     "value networkPolicy.jobEgress"
                 ) from None

@@ -166,7 +166,7 @@ class BrokerClient:
         """
         properties = Properties(PacketTypes.PUBLISH)  # type: ignore[no-untyped-call]
         properties.MessageExpiryInterval = MQTT_MESSAGE_EXPIRY
-        self._context.raise_if_stopped()
+        self._context.before_send()
         self._context.transcript.sent("PUBLISH", topic, data=decode_body(payload.encode()))
         message_id = self._client.publish(topic, payload, qos=1, properties=properties).mid
         if not self._wait(lambda: message_id in self._publish_results, self._context.query_timeout()):

@@ -111,6 +111,8 @@ class SnmpClient:
 
     def _request(self, oid: str, value: int | None) -> tuple[str, float | None]:
         """Read an OID, or write `value` to it. Return the name of the error or "", and the value."""
+        if value is not None:
+            self._context.before_send()
         transcript = self._context.transcript
         transcript.sent(*(("GET", oid) if value is None else ("SET", oid, value)))
         try:

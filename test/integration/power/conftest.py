@@ -41,6 +41,7 @@ class JobRunner:
         self._folder = folder
         self.clock = SkippingClock()
         self.messages = []
+        self.result = None
         self.secrets = set()
         self._transcript = None
 
@@ -69,7 +70,9 @@ class JobRunner:
         """Run a request with any number of steps and return the exit code. `secrets` has each Secret by its name."""
         self.clock.settle = lambda: [device.settle() for device in devices]
         folders = [self._mount(name, values) for name, values in secrets.items()]
-        code, text = run.execute_request(request, DriverContext(folders, self.clock, "on-rack-1"))
+        context = DriverContext(folders, self.clock, "on-rack-1")
+        code, text = run.execute_request(request, context)
+        self.result = run.build_result(code, text, context)
         self.messages.append(text)
         return code
 

@@ -1639,6 +1639,13 @@ spec:
                             - message: 'this is not a valid URL: use https://HOST or http://HOST'
                               messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
                               rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                        auth:
+                          description: 'Log in with the Secret''s `username` and `password`, or with its `token` for `bearer`.'
+                          enum:
+                            - basic
+                            - digest
+                            - bearer
+                          type: string
                         caSecretName:
                           description: 'Secret with the device''s CA in `ca.crt`. HTTPS needs this, `certificateSha256` or `insecureSkipVerify`.'
                           maxLength: 253
@@ -1656,6 +1663,26 @@ spec:
                             - message: 'this is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'
                               messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
                               rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                        idleValues:
+                          description: 'Values that mean idle. Case is ignored.'
+                          items:
+                            maxLength: 128
+                            minLength: 1
+                            type: string
+                          maxItems: 8
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        inUseValues:
+                          description: 'Values that mean in use. Case is ignored.'
+                          items:
+                            maxLength: 128
+                            minLength: 1
+                            type: string
+                          maxItems: 8
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
                         insecureSkipVerify:
                           description: 'Accept any certificate. An attacker on the network can then read the password.'
                           type: boolean
@@ -1665,12 +1692,79 @@ spec:
                         legacyTls:
                           description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
                           type: boolean
+                        reasonField:
+                          description: 'Dotted path to the reason in a JSON response, for example `attributes.friendly_name`.'
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        request:
+                          description: 'Request that reads the value. It must change nothing.'
+                          properties:
+                            body:
+                              description: 'Body. It is JSON unless `headers` has a `Content-Type`.'
+                              maxLength: 4096
+                              type: string
+                            field:
+                              description: 'Dotted path to the value in a JSON response, for example `relays.0.ison`.'
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            headers:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              description: 'Additional headers.'
+                              maxProperties: 16
+                              type: object
+                            method:
+                              default: GET
+                              description: 'HTTP method.'
+                              enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                              type: string
+                            path:
+                              description: 'Path and query, starting with a slash.'
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            pattern:
+                              description: 'Regular expression that finds the value in the response, or in `field`. Its first group is the value.'
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                          required:
+                            - path
+                          type: object
+                        secretName:
+                          description: 'Secret with the credentials for `auth`, and with the values for `$(secret.KEY)`.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                              rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                       required:
                         - address
+                        - request
+                        - inUseValues
+                        - idleValues
                       type: object
                       x-kubernetes-validations:
                         - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
                           rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                        - message: 'auth requires a Secret: set secretName'
+                          rule: '!has(self.auth) || has(self.secretName)'
+                        - fieldPath: '.request.path'
+                          message: 'start the path with a slash, and write # as %23'
+                          rule: 'self.request.path.startsWith(''/'') && !self.request.path.contains(''#'')'
+                        - fieldPath: '.idleValues'
+                          message: 'inUseValues and idleValues have a value in common: remove it from one list'
+                          rule: '!self.idleValues.exists(idle, self.inUseValues.exists(used, used.lowerAscii() == idle.lowerAscii()))'
                     ssh:
                       description: 'Run a command over SSH.'
                       properties:
