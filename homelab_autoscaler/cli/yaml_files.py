@@ -4,17 +4,22 @@ from __future__ import annotations
 
 import re
 import sys
+import textwrap
+from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import yaml
 
 from homelab_autoscaler.cli.errors import UsageError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from homelab_api.meta import JsonObject
+
+_SPEC_LINE: Final = re.compile(r"(?m)^spec:.*?(?P<newline>\r?\n)(?=(?: *(?:#.*|\r)?\n)*(?P<indent> +))")
+"""Also captures the indentation of the first field, after any comments and empty lines."""
 
 
 class _Loader(yaml.SafeLoader):
@@ -75,3 +80,20 @@ def as_yaml(objects: Iterable[JsonObject]) -> str:
     return yaml.dump_all(
         list(objects), Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=110, explicit_start=True
     )
+
+
+def add_to_spec(text: str, selects: Callable[[JsonObject], bool], fields: JsonObject) -> str | None:
+    """Insert fields into the `spec` of the selected document, and keep all other text, including comments.
+
+    Returns:
+        The new text, or None if no document is selected or its style does not allow that, as with JSON.
+    """
+    bodies = list(yaml.load_all(text, _Loader))
+    for body, document in zip(bodies, yaml.compose_all(text, _Loader), strict=True):
+        if body and selects(body) and (spec := _SPEC_LINE.search(text, document.start_mark.index)):
+            lines = textwrap.indent(as_yaml([fields]).removeprefix("---\n"), spec["indent"])
+            changed = text[: spec.end()] + lines.replace("\n", spec["newline"]) + text[spec.end() :]
+            body["spec"] |= fields
+            with suppress(yaml.YAMLError):
+                return changed if list(yaml.load_all(changed, _Loader)) == bodies else None
+    return None

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 Operation: TypeAlias = Literal["startup", "shutdown"]
 PLACEHOLDER: Final = "REPLACE-ME"
 """Marks a value that the user must fill in. The API server rejects it in addresses, keys and Secret names."""
+ACTIVITY_CHECK: Final = "activityCheck"
+"""The slot's field. In flags and in `driver_schema`, it stands for the settings of a check over SSH."""
 _SHUTDOWN_WAIT_SECONDS: Final = 60
 """The time for the operating system to shut down before a relay without a power meter removes power."""
 
@@ -30,7 +32,9 @@ _SHUTDOWN_WAIT_SECONDS: Final = 60
 @cache
 def driver_schema(driver: str) -> JsonObject:
     """Return the OpenAPI schema of a driver's settings, as in the slot's CRD."""
-    return object_schema(getattr(drivers, to_pascal(to_snake(driver))))
+    return object_schema(
+        drivers.SshCheck if driver == ACTIVITY_CHECK else getattr(drivers, to_pascal(to_snake(driver)))
+    )
 
 
 def field_schema(driver: str, path: str) -> JsonObject:

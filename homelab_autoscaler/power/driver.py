@@ -162,6 +162,7 @@ class DriverContext:
         login_secret: The name of the Secret with the login of the current step, or None.
         command_sent: Whether a command may have reached a device.
         is_shutdown: Whether the Job powers the machine off.
+        overrides_use: Whether the shutdown ignores logins and inhibitors.
         was_already_on: Whether a power-on succeeded without sending a command.
         was_stopped: Whether the Job was asked to terminate before the driver had finished.
         reported_state: The power state that the last device reported.
@@ -182,6 +183,7 @@ class DriverContext:
         self.command_sent = False
         self._command_delivered = False
         self.is_shutdown = False
+        self.overrides_use = False
         self._may_be_shutting_down = False
         self.was_already_on = False
         self.was_stopped = False

@@ -108,6 +108,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
     deadline = context.clock.monotonic() + request.timeout_seconds - _REPORT_MARGIN
     run_steps = _probe if request.action is PowerAction.QUERY else _change_power
     context.is_shutdown = request.action is PowerAction.OFF
+    context.overrides_use = request.overrides_use
     own_ports = (port for step in request.steps if (port := step.machine_port))
     evidence = Evidence(
         context, request.verified_meters, {*request.machine_ports, *own_ports}, keep_relay_on=request.keep_relay_on

@@ -10,26 +10,26 @@ from typing import Final, NamedTuple
 
 from homelab_autoscaler.power.replies import decode_json, json_list, json_text
 
-LIST_INHIBITORS: Final = (
-    "busctl --json=short --timeout=5 call org.freedesktop.login1 /org/freedesktop/login1 "
-    "org.freedesktop.login1.Manager ListInhibitors 2>/dev/null"
-)
-"""Needs no privileges. It runs in the session of the power-off, because a forced command allows no harmless session."""
-DEFAULT_COMMAND: Final = (
-    f"sh -c '{LIST_INHIBITORS}; "
+SUDO: Final = "sudo -n "
+_DEFAULT_SCRIPT: Final = (
     "if command -v systemctl >/dev/null; then set -- systemctl poweroff; else set -- poweroff; fi; "
-    """[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'"""
+    '[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'
 )
-"""Installed keys recognize this command by `set -- systemctl poweroff`."""
+"""Installed keys recognize the default command by `set -- systemctl poweroff`."""
 KEY_ONLY_POWERS_OFF: Final = "This key can only power off."
 KEY_LACKS_COMMAND: Final = "This key cannot run this command. Run homelab-autoscaler init again to allow it."
 KEY_REFUSAL_CODE: Final = 126
 """A key from `init` ends with this code and one of the two texts above. Installed keys depend on all three."""
+INHIBITED_TEXT: Final = "Blocked by an inhibitor."
+INHIBITED_CODE: Final = 75
+"""`SystemctlCall.guard` ends with this code and the text above. Installed keys depend on both."""
 
+_LOGIND: Final = "org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager"
 _OPTIONS: Final = "(?: +(?:-i|--check-inhibitors=[a-z]+|--ignore-inhibitors|--no-block|--no-wall))*"
+_IGNORES_INHIBITORS: Final = frozenset({"-i", "--ignore-inhibitors", "--check-inhibitors=no"})
 _PLAIN_SYSTEMCTL: Final = re.compile(
-    rf"(?:sudo +(?:-n +)?)?(?:(?:/usr)?/bin/)?systemctl{_OPTIONS} +"
-    rf"(?:(?P<shutdown>poweroff|halt)|suspend|hibernate|hybrid-sleep|suspend-then-hibernate|sleep){_OPTIONS}"
+    rf"(?P<sudo>sudo +(?:-n +)?)?(?:(?:/usr)?/bin/)?systemctl{_OPTIONS} +"
+    rf"(?P<verb>poweroff|halt|suspend|hibernate|hybrid-sleep|suspend-then-hibernate|sleep){_OPTIONS}"
 )
 _LOGIND_ERROR: Final = r"^(?:Call to \w+ failed|Failed to [a-z ]+ via logind): "
 _DENIAL: Final = re.compile(rf"{_LOGIND_ERROR}(?:Access|Operation) denied|^Alternatively, ignore inhibitors")
@@ -39,19 +39,77 @@ _OTHER_REFUSAL: Final = re.compile(
     r"|is not in the sudoers file|is not allowed to (?:execute|run sudo)|^This incident"
     r"|(?:sudo|systemctl|poweroff): (?:command )?not found$"
 )
-_NAMED_INHIBITOR: Final = re.compile(r'(?m)^Operation inhibited by "([^"\n]*)" \(PID .*?\), reason is "(.*)"\.$')
-"""Printed with `--check-inhibitors=yes`."""
 _LIST_SIGNATURE: Final = b'"a(ssssuu)"'
 _WHAT, _WHO, _WHY, _MODE = range(4)
 
 
-def inhibitor_type(command: str) -> str | None:
-    """Return the type of inhibitor that blocks a command, "shutdown" or "sleep", or None for a custom command."""
-    if command == DEFAULT_COMMAND:
-        return "shutdown"
-    if match := _PLAIN_SYSTEMCTL.fullmatch(command.strip()):
-        return "shutdown" if match["shutdown"] else "sleep"
-    return None
+class SystemctlCall(NamedTuple):
+    """The default command, or a command that only calls systemctl to power off or suspend.
+
+    Installed keys allow the commands below by their exact text, so a change requires users to run `init` again.
+
+    Attributes:
+        command: The slot's command, or "" for the default.
+        verb: The action, such as "poweroff".
+        sudo: The prefix that makes a command run as root, or None if the slot's command is unprivileged.
+    """
+
+    command: str
+    verb: str
+    sudo: str | None
+
+    @classmethod
+    def parse(cls, command: str, user: str) -> SystemctlCall | None:
+        """Return None for any other command."""
+        match = _PLAIN_SYSTEMCTL.fullmatch((command or f"{SUDO}systemctl poweroff").strip())
+        if match is None:
+            return None
+        return cls(command, match["verb"], "" if user == "root" else match["sudo"] and SUDO)
+
+    @property
+    def inhibitor_type(self) -> str:
+        """The type of inhibitor that blocks the action."""
+        return "shutdown" if self.verb in {"poweroff", "halt"} else "sleep"
+
+    @property
+    def guard(self) -> str:
+        """Shell code that lists the inhibitors and exits if one blocks the action. It needs no privileges.
+
+        systemd 252 lets root ignore inhibitors, and `--check-inhibitors=yes` also refuses for any login.
+        """
+        return (
+            f"case $(busctl --timeout=5 get-property {_LOGIND} BlockInhibited 2>/dev/null) in *{self.inhibitor_type}*) "
+            f"busctl --timeout=5 --json=short call {_LOGIND} ListInhibitors; "
+            f"echo {INHIBITED_TEXT} >&2; exit {INHIBITED_CODE};; esac"
+        )
+
+    @property
+    def plain(self) -> str:
+        """The command that every key and sudo rule allows."""
+        return self.command or f"sh -c '{_DEFAULT_SCRIPT}'"
+
+    @property
+    def guarded(self) -> str:
+        """The command with the guard before it, unless the command explicitly ignores inhibitors."""
+        if not _IGNORES_INHIBITORS.isdisjoint(self.command.split()):
+            return self.plain
+        script = f"exec {self.command.strip()}" if self.command else _DEFAULT_SCRIPT
+        return f"sh -c '{self.guard}; {script}'"
+
+    @property
+    def overrides(self) -> list[str]:
+        """The commands that get past inhibitors and logins, in the order in which to try them.
+
+        systemd 257 denies the first even to root if polkit is not installed: see `verify_shutdown_creds` in
+        src/login/logind-dbus.c. The second bypasses logind, so it does not wait for the kubelet or a screen lock.
+        """
+        if self.sudo is None:
+            return []
+        target = "suspend" if self.verb == "sleep" else self.verb
+        return [
+            f"{self.sudo}systemctl {self.verb} --ignore-inhibitors",
+            f"{self.sudo}systemctl start {target}.target --no-block --job-mode replace-irreversibly",
+        ]
 
 
 class CommandOutput(NamedTuple):
@@ -72,9 +130,15 @@ class CommandOutput(NamedTuple):
         return self.status == KEY_REFUSAL_CODE and has_text and not self.stdout
 
     @property
+    def _is_inhibited(self) -> bool:
+        if self.status == INHIBITED_CODE:
+            return self._last_line == INHIBITED_TEXT
+        return self.status == 1 and self._last_line.endswith("denied due to active block inhibitor")  # systemd 258
+
+    @property
     def is_denied(self) -> bool:
-        """Whether systemd denied the action. Version 257 reports an inhibitor exactly like a missing permission."""
-        return self.status == 1 and bool(_DENIAL.search(self._last_line))
+        """Whether the guard or systemd denied the action. systemd 257 does not report the cause."""
+        return self._is_inhibited or (self.status == 1 and bool(_DENIAL.search(self._last_line)))
 
     @property
     def is_refused(self) -> bool:
@@ -84,21 +148,14 @@ class CommandOutput(NamedTuple):
         """
         return self.is_denied or (self.status in {1, 127} and bool(_OTHER_REFUSAL.search(self._last_line)))
 
-    @property
-    def lists_inhibitors(self) -> bool:
-        """Whether the output shows which inhibitors exist, if any."""
-        return _LIST_SIGNATURE in self.stdout or bool(_NAMED_INHIBITOR.search(self.stderr))
-
     def blocking_inhibitors(self, what: str) -> list[str]:
         """Return "who: why" for each inhibitor of the type `what` that explains a denial. The texts are untrusted."""
         if not self.is_denied:
             return []
         listing = next((line for line in self.stdout.splitlines() if _LIST_SIGNATURE in line), b"")
-        found = _NAMED_INHIBITOR.findall(self.stderr) or [
-            (json_text(entry, _WHO), json_text(entry, _WHY))
+        found = [
+            f"{json_text(entry, _WHO)}: {json_text(entry, _WHY)}"
             for entry in json_list(decode_json(listing), "data", 0)
             if json_text(entry, _MODE) == "block" and what in json_text(entry, _WHAT).split(":")
         ]
-        if not found and "due to active block inhibitor" in self._last_line:  # Versions after 257 report the cause.
-            return ["unknown program"]
-        return [f"{who}: {why}" for who, why in found]
+        return found or (["unknown program"] if self._is_inhibited else [])

@@ -93,6 +93,15 @@ def init(
             show_default="ask, or else no",
         ),
     ] = None,
+    activity_check: Annotated[
+        bool | None,
+        typer.Option(
+            "--activity-check/--no-activity-check",
+            help="Add a check over SSH that keeps a machine on while a person or a program uses it. "
+            "Change its settings with --set activityCheck.FIELD=VALUE.",
+            show_default="yes with an SSH shutdown. Otherwise ask, or else no",
+        ),
+    ] = None,
     print_secrets: Annotated[
         bool,
         typer.Option("--print-secrets", help="Print new Secrets to stdout, for SOPS or kubeseal. Do not create them."),
@@ -113,7 +122,7 @@ def init(
     By default, a new pool uses wake on demand: pending pods power machines on, and a machine that no pod needs is
     powered off after ten minutes.
 
-    Run it again to add machines or to repeat the test. It never overwrites existing settings or Secrets.
+    Run it again to add machines or activity checks, or to repeat the test. It never overwrites settings or Secrets.
 
     Examples:
         # Choose the nodes and answer questions
@@ -126,22 +135,25 @@ def init(
         homelab-autoscaler init rack-1 --pool rack --autoscaling cluster-autoscaler --apply \
           --power ipmi --set ipmi.address=10.0.0.21 --set ipmi.username=admin --secret-file ipmi.password=password.txt
 
-        # For GitOps: write homelab.yaml and an encrypted Secret, and apply nothing
-        homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal > secret.json
+        # For GitOps: write homelab.yaml and encrypted Secrets, and apply nothing
+        homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal -o yaml > keys.yaml
     """
     seconds = parse_seconds("--timeout", timeout)
     clean_up_on_signals()
     flags = Flags(power or (), settings or (), secret_files or ())
     terminal = Terminal(is_interactive=sys.stdin.isatty(), use_stderr=print_secrets)
-    pool_flags = [f"--pool={pool}"] if pool != _DEFAULT_POOL else []
+    repeated_flags = [f"--pool={pool}"] if pool != _DEFAULT_POOL else []
+    if activity_check is not None:
+        repeated_flags.append("--activity-check" if activity_check else "--no-activity-check")
     options = InitOptions(
         pool=pool,
         file=file or Path(f"{pool}.yaml"),
         autoscaling=autoscaling,
         apply=apply,
+        activity_check=activity_check,
         print_secrets=print_secrets,
         watts=parse_watts_flags(watts or ()),
-        repeated_flags=[*pool_flags, f"--file={file}"] if file else pool_flags,
+        repeated_flags=[*repeated_flags, f"--file={file}"] if file else repeated_flags,
     )
     with open_cluster(kubeconfig, context, namespace) as cluster:
         installation = Installation(cluster, seconds)

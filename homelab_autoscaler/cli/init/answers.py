@@ -15,8 +15,14 @@ from pydantic import JsonValue, TypeAdapter, ValidationError
 from homelab_api.addresses import invalid_addresses
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.install.machine_setup import SUDO
-from homelab_autoscaler.install.power_method import PowerMethod, driver_schema, field_schema, find_driver
+from homelab_autoscaler.install.power_method import (
+    ACTIVITY_CHECK,
+    PowerMethod,
+    driver_schema,
+    field_schema,
+    find_driver,
+)
+from homelab_autoscaler.power.ssh_commands import SUDO
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
@@ -95,7 +101,8 @@ def convert(driver: str, name: str, text: str) -> Any:
     """
     schema = field_schema(driver, name)
     kind = schema["type"]
-    for address in invalid_addresses(driver, {name: text.split(",") if kind == "array" else text}):
+    protocol = "ssh" if driver == ACTIVITY_CHECK else driver
+    for address in invalid_addresses(protocol, {name: text.split(",") if kind == "array" else text}):
         raise UsageError(f"{driver}.{address}")
     if kind == "string" and text not in schema.get("enum", [text]):
         raise UsageError(f'{driver}.{name} must be one of {", ".join(schema["enum"])}, not "{text}"')
@@ -136,7 +143,7 @@ def read_secret_file(path: str, what: str) -> str:
 
 @dataclass(slots=True)
 class _Assignment:
-    """One `[NODE:]SCOPE.NAME=VALUE`. The scope is a driver or an operation."""
+    """One `[NODE:]SCOPE.NAME=VALUE`. The scope is a driver, an operation or the activity check."""
 
     flag: str
     node: str
@@ -150,7 +157,7 @@ class _Assignment:
         target, equals, value = text.partition("=")
         node, _, path = target.rpartition(":")
         scope, _, name = path.partition(".")
-        known_scope = scope if scope in _OPERATIONS else find_driver(scope)
+        known_scope = scope if scope in {*_OPERATIONS, ACTIVITY_CHECK} else find_driver(scope)
         if not (equals and name and known_scope):
             example = "ipmi.address=10.0.0.21" if flag == "--set" else "ipmi.password=password.txt"
             raise UsageError(
@@ -192,7 +199,7 @@ class Flags:
         """Return the node's power method, or None if no flag sets it."""
         return self._methods.get(node) or self._methods.get("")
 
-    def settings(self, node: str, driver: str, operation: Operation) -> JsonObject:
+    def settings(self, node: str, driver: str, operation: Operation | None = None) -> JsonObject:
         """Return the fields that `--set` gives to one of the node's drivers."""
         values = self._take(
             node, (driver, operation), lambda entry: entry.flag == "--set" and bool(field_schema(driver, entry.name))
@@ -226,13 +233,15 @@ class Flags:
         for entry in self._assignments:
             if not entry.is_used:
                 message = f"{entry} does not apply to any selected machine. Check the node, the driver and the name."
-                if entry.flag == "--set" and entry.scope in DRIVERS:
+                if entry.flag == "--set" and entry.scope not in _OPERATIONS:
                     message += (
                         f" The fields of {entry.scope} are {', '.join(driver_schema(entry.scope)['properties'])}."
                     )
                 raise UsageError(message)
 
-    def _take(self, node: str, scopes: Collection[str], accepts: Callable[[_Assignment], bool]) -> dict[str, str]:
+    def _take(
+        self, node: str, scopes: Collection[str | None], accepts: Callable[[_Assignment], bool]
+    ) -> dict[str, str]:
         values = {}
         for entry in self._assignments:
             if entry.node in {"", node} and entry.scope in scopes and accepts(entry):

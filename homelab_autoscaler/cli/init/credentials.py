@@ -39,6 +39,10 @@ def _required_login(driver: str, settings: JsonObject) -> tuple[str, ...] | None
     return None
 
 
+def _generate_ssh_key() -> str:
+    return str(import_asyncssh().generate_private_key("ssh-ed25519").export_private_key().decode())
+
+
 class Credentials:
     """The Secrets of one run of `init`.
 
@@ -75,7 +79,7 @@ class Credentials:
         if _TALOSCONFIG in values:
             self._checked_talosconfig(values[_TALOSCONFIG])
         if driver == "ssh" and _SSH_KEY not in values:
-            values[_SSH_KEY] = import_asyncssh().generate_private_key("ssh-ed25519").export_private_key().decode()
+            values[_SSH_KEY] = _generate_ssh_key()
         is_required = required_login is not None or "secretName" in settings
         for login in [login for login in logins if values.keys() >= {login[0]}] or logins:
             # An empty first value selects the next way to log in, or no login at all.
@@ -86,6 +90,11 @@ class Credentials:
                     self.public_key(name)  # Rejects an unusable key before the next question.
                 return True
         return False
+
+    def ensure_ssh_key(self, name: str) -> None:
+        """Generate a key for the Secret `name`, unless the Secret exists."""
+        if self._read(name) is None:
+            self.new[name] = {_SSH_KEY: _generate_ssh_key()}
 
     def public_key(self, name: str) -> str:
         """Return the public key for the private SSH key in a Secret, in the format of authorized_keys."""

@@ -42,8 +42,8 @@ def import_asyncssh() -> ModuleType:
     return asyncssh
 
 
-def host_key(host: str, port: int) -> str:
-    """Return the public key of an SSH server. Raises DiscoveryError."""
+def host_key(host: str, port: int, scope: str = "ssh") -> str:
+    """Return the public key of an SSH server. Raises DiscoveryError, which suggests flags for `scope`."""
     asyncssh = import_asyncssh()
     from homelab_autoscaler.power.drivers.ssh import fetch_host_key  # noqa: PLC0415 - needs asyncssh
 
@@ -52,7 +52,8 @@ def host_key(host: str, port: int) -> str:
     except (OSError, ValueError, OverflowError, asyncssh.Error) as error:
         raise DiscoveryError(
             f"this computer cannot reach an SSH server at {host}:{port} ({describe_error(error)}). Start the "
-            "server, use --set ssh.host or --set ssh.port, or copy /etc/ssh/ssh_host_ed25519_key.pub from the machine"
+            f"server, use --set {scope}.host or --set {scope}.port, or copy /etc/ssh/ssh_host_ed25519_key.pub from "
+            "the machine"
         ) from error
 
 

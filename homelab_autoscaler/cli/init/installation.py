@@ -131,6 +131,16 @@ class Installation:
                     problem = cause.message.removeprefix('Invalid value: "string": ')
                     raise UsageError(f"{path}: {problem}") from error
 
+    def validate_activity_check(self, check: JsonObject) -> None:
+        """Raise UsageError if the API server would reject this `spec.activityCheck`."""
+        spec = {"kubernetesNodeName": "check.invalid", "activityCheck": check}
+        try:
+            self.client.create_json(Node, {"metadata": {"name": "check"}, "spec": spec}, self.namespace, dry_run=True)
+        except ApiError as error:
+            for cause in reversed(error.causes()):
+                if cause.field.startswith("spec.activityCheck"):
+                    raise UsageError(f"{cause.field}: {cause.message}") from error
+
     def check_wake_on_lan_enabled(self, slot: JsonObject) -> None:
         """Raise CommandError if the operator's webhook rejects this slot because it uses Wake-on-LAN."""
         try:

@@ -1,7 +1,7 @@
 """The steps of `init`: select nodes, define their slots, save them, prepare the machines, apply and test.
 
-Nothing is saved until every machine is defined and valid. Existing slots, Groups, Secrets and file contents are never
-changed, so the command can be run again to add machines, to apply a file later or to repeat the test.
+Nothing is saved until every machine is defined and valid. Existing settings, Secrets and file contents are kept, so the
+command can be run again to add machines or their activity checks, to apply a file later or to repeat the test.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import os
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import typer
@@ -17,12 +18,13 @@ from pydantic import ValidationError
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_api.v2alpha1.demand import WakeFor
-from homelab_api.v2alpha1.power import Sleep
+from homelab_api.v2alpha1.power import ActivityCheck, Sleep
 from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.init.activity_check import define_check, prepare_check
 from homelab_autoscaler.cli.init.answers import contradicts
 from homelab_autoscaler.cli.init.autoscaling import (
     Autoscaling,
@@ -39,13 +41,14 @@ from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.cli.settings_flags import read_settings
-from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents
+from homelab_autoscaler.cli.yaml_files import add_to_spec, as_yaml, read_documents
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.install import machine_setup
 from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name
-from homelab_autoscaler.install.power_method import PowerMethod, suggested_methods
+from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, PowerMethod, suggested_methods
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.runtime.client.patch import MergePatch, merge
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
@@ -84,6 +87,7 @@ class InitOptions:
     Attributes:
         autoscaling: None if the user has not decided yet.
         apply: None if the user has not decided yet.
+        activity_check: None if the user has not decided yet.
         watts: The idle watts by node name, where "" means all nodes.
         repeated_flags: The flags with which another run finds the same pool and file.
     """
@@ -92,6 +96,7 @@ class InitOptions:
     file: Path
     autoscaling: Autoscaling | None
     apply: bool | None
+    activity_check: bool | None
     print_secrets: bool
     watts: Mapping[str, int]
     repeated_flags: Sequence[str]
@@ -107,6 +112,8 @@ class Init:
         self._options = options
         self._in_file = self._read_file()
         self._to_write: list[JsonObject] = []
+        self._added_checks: dict[str, JsonObject] = {}
+        """The `spec.activityCheck` that this run adds, by slot name."""
         self._last_method = suggested_methods()[0]
         in_cluster = [slot for slot in self._installation.slots if slot.namespace == self._installation.namespace]
         self._applied = {slot.name for slot in in_cluster}
@@ -132,12 +139,14 @@ class Init:
             raise UsageError(f"cannot write {file}. Check its directory, or choose another path with --file.")
         self._define_group(new_nodes)
         slots = [self._new_slot(name) if name in new_nodes else self._existing_slot(name) for name in node_names]
+        slots = [self._with_check(slot) for slot in slots]
+        setup = self._setup_blocks(slots)
         self._session.flags.check_all_used()
         unapplied = [slot for slot in slots if slot.name not in self._applied]
         self._check_adoption(unapplied)
-        setup = self._setup_blocks(slots)
 
         self._terminal.print()
+        self._save_checks()
         self._write_file()
         secrets_exist = self._save_secrets()
         for block, hosts in setup.items():
@@ -147,6 +156,7 @@ class Init:
         self._terminal.print()
 
         again = self._installation.command("init", *node_names, *self._options.repeated_flags)
+        updated = self._apply_checks(slots, again)
         if unapplied and not self._apply(unapplied):
             self._terminal.print(f"Not applied. Commit {self._options.file} to Git, or apply and test it with:")
             self._terminal.print(f"  {again} --apply")
@@ -157,7 +167,7 @@ class Init:
             self._print_test_commands(unapplied)
             return
         # Without a terminal, the user has had no chance to run the setup commands.
-        may_be_unprepared = () if self._terminal.is_interactive else filter(_uses_ssh, unapplied)
+        may_be_unprepared = () if self._terminal.is_interactive else filter(_uses_ssh, [*unapplied, *updated])
         untested = [slot.name for slot in (may_be_unprepared if secrets_exist else slots)]
         prepared = [slot for slot in slots if slot.name not in untested]
         if untested:
@@ -346,6 +356,69 @@ class Init:
                 self._session.credentials.collect(secret_name, node_name, step.driver, operation, step.settings)
         return slot
 
+    def _is_slot(self, name: str, body: JsonObject) -> bool:
+        metadata = body.get("metadata", {})
+        is_in_namespace = metadata.get("namespace") in {None, "", self._installation.namespace}
+        return body["kind"] == Node.resource.kind and metadata.get("name") == name and is_in_namespace
+
+    def _find_spec(self, name: str, bodies: Sequence[JsonObject]) -> JsonObject:
+        """Return the `spec` of the slot among `bodies`, or an empty one."""
+        return next((body["spec"] for body in bodies if self._is_slot(name, body)), {})
+
+    def _with_check(self, slot: Node) -> Node:
+        """Return the slot with an activity check, if it should get one."""
+        if slot.spec.activity_check or self._options.activity_check is False:
+            return slot
+        define = partial(define_check, self._session, slot, requested=bool(self._options.activity_check))
+        check = self._find_spec(slot.name, self._in_file).get(ACTIVITY_CHECK) or self._terminal.retry(define)
+        if check is None:
+            return slot
+        self._added_checks[slot.name] = check
+        spec = slot.spec.model_copy(update={"activity_check": ActivityCheck.model_validate(check)})
+        return slot.model_copy(update={"spec": spec})
+
+    def _save_checks(self) -> None:
+        """Add the checks to the slots' manifests. Print a check whose slot is defined elsewhere."""
+        file = self._options.file
+        for name, check in self._added_checks.items():
+            spec, fields = self._find_spec(name, [*self._in_file, *self._to_write]), {ACTIVITY_CHECK: check}
+            needs_edit = not spec.get(ACTIVITY_CHECK) and not self._find_spec(name, self._to_write)
+            spec.update(fields)
+            if not needs_edit:
+                continue
+            text = file.read_bytes().decode() if os.access(file, os.W_OK) else ""
+            if changed := add_to_spec(text, partial(self._is_slot, name), fields):
+                file.write_bytes(changed.encode())
+                self._terminal.print(f"Added the activity check of {name} to {file}.")
+            else:
+                self._terminal.print(f"Add this to the manifest of the slot {name}:\n{as_yaml([{'spec': fields}])}")
+
+    def _apply_checks(self, slots: Sequence[Node], again: str) -> list[Node]:
+        """Add the checks to the slots that are in the cluster, if the user agrees. Return the changed slots."""
+        client, namespace = self._installation.client, self._installation.namespace
+        slots = [slot for slot in slots if slot.name in self._applied and slot.name in self._added_checks]
+        if slots and not self._may_apply(f"the activity check of {', '.join(slot.name for slot in slots)}"):
+            self._terminal.print("The activity check is not active yet. Commit it to Git, or apply it with:")
+            self._terminal.print(f"  {again} --apply")
+            return []
+        for slot in slots:
+            fields = {ACTIVITY_CHECK: self._added_checks[slot.name]}
+            patch: JsonObject = {"spec": fields}
+            last_applied = slot.metadata.annotations.get(_LAST_APPLIED)
+            if last_applied and self._find_spec(slot.name, self._read_file()).get(ACTIVITY_CHECK):
+                # This lets `kubectl apply` remove the check after the user deletes it from the file.
+                patch["metadata"] = {"annotations": {_LAST_APPLIED: json.dumps(merge(json.loads(last_applied), patch))}}
+            if client.patch(Node, slot.name, namespace, MergePatch(patch)).spec.activity_check is None:
+                raise CommandError(
+                    "the cluster does not support spec.activityCheck. Upgrade the operator and its CRDs."
+                )
+            self._terminal.print(f"Applied the activity check of {slot.name}. The machine stays on if the check fails.")
+        return slots
+
+    def _may_apply(self, what: str) -> bool:
+        decision = self._options.apply
+        return self._terminal.confirm(f"Apply {what} now?", default=True) if decision is None else decision
+
     def _setup_blocks(self, slots: Sequence[Node]) -> dict[str, list[str]]:
         """Return each block of setup commands with the hosts to run it on."""
         commands: dict[str, dict[str, None]] = {}  # The inner dict is an ordered set.
@@ -358,6 +431,8 @@ class Init:
                 commands.setdefault(host, {})[machine_setup.ssh_commands(settings, key)] = None
                 if slot.spec.power and slot.spec.power.sleep is Sleep.RESTART and not settings.get("otherHost"):
                     commands[host][machine_setup.RESTART_KUBELET_COMMANDS] = None
+            if check_commands := prepare_check(self._session, slot):
+                commands.setdefault(slot.name, {})[check_commands] = None
             if "wakeOnLan" in steps and "talos" not in steps:  # Talos has no shell.
                 commands.setdefault(slot.name, {})[machine_setup.WAKE_ON_LAN_COMMANDS] = None
         hosts_by_block: dict[str, list[str]] = {}
@@ -401,8 +476,7 @@ class Init:
         for line in preview_pods(self._installation, groups, slots):
             self._terminal.print(line)
         self._terminal.print("If init applies the file, each running machine stays on until its power test passes.")
-        question = f"Apply {self._options.file} now?"
-        if not (self._terminal.confirm(question, default=True) if self._options.apply is None else self._options.apply):
+        if not self._may_apply(str(self._options.file)):
             return False
         missing_groups = {slot.group for slot in slots} - self._installation.groups.keys()
         needed: dict[type[KubeObject], set[str]] = {Group: missing_groups, Node: {slot.name for slot in slots}}
@@ -499,4 +573,5 @@ def _steps(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:
 
 
 def _uses_ssh(slot: Node) -> bool:
-    return any(step.driver == "ssh" for _, step in _steps(slot))
+    check = slot.spec.activity_check
+    return bool(check and check.ssh) or any(step.driver == "ssh" for _, step in _steps(slot))

@@ -11,8 +11,9 @@ from homelab_api.drivers import Amt
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init import discovery
 from homelab_autoscaler.cli.init.answers import convert
-from homelab_autoscaler.install.machine_setup import SUDO, suspends, systemctl_arguments
+from homelab_autoscaler.install.machine_setup import suspends, systemctl_arguments
 from homelab_autoscaler.install.power_method import driver_schema, only_powers_on
+from homelab_autoscaler.power.ssh_commands import SUDO
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -29,7 +29,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
 )
 from homelab_autoscaler.power.replies import describe_error, is_no_response
-from homelab_autoscaler.power.ssh_commands import DEFAULT_COMMAND, LIST_INHIBITORS, CommandOutput, inhibitor_type
+from homelab_autoscaler.power.ssh_commands import CommandOutput, SystemctlCall
 
 if TYPE_CHECKING:
     from homelab_autoscaler.power.transcript import Transcript
@@ -48,6 +48,7 @@ _KEPT_STDOUT_BYTES: Final = 64 * 1024
 _KEPT_STDERR_BYTES: Final = 4096
 _QUOTED_STDERR_LINES: Final = 4
 _QUOTED_INHIBITORS, _INHIBITOR_LENGTH = 2, 100
+_RUN_INIT: Final = "run `homelab-autoscaler init` and its script again"
 
 
 class SshDriver(Driver):
@@ -123,12 +124,18 @@ class SshDriver(Driver):
 
     def power_off(self) -> None:
         """Run the configured command, or `poweroff` by default."""
-        command = self._settings.command or DEFAULT_COMMAND
-        blocked_by = None if self._settings.other_host else inhibitor_type(command)
-        output = self._run(command)
-        if self._settings.command and blocked_by and output.is_denied and not output.lists_inhibitors:
-            output = self._retry_with_inhibitor_list(command) or output
-        self._raise_if_failed(output, blocked_by)
+        settings = self._settings
+        call = SystemctlCall.parse(settings.command, settings.user)
+        if call is None or settings.other_host:
+            self._raise_if_failed(self._run(settings.command))
+            return
+        if self.context.overrides_use:
+            output = self._run_past_inhibitors(call)
+        else:
+            output = self._run(call.guarded)
+            if output.is_refused_by_key:  # A key from an older `init` allows only the slot's exact command.
+                output = self._run(call.plain)
+        self._raise_if_failed(output, call.inhibitor_type)
 
     def explain_unknown_state(self) -> str:
         """Explain that the command's exit status is the only evidence."""
@@ -202,17 +209,17 @@ class SshDriver(Driver):
         self._command_sent = True
         return self._loop.run(self._execute(connection, command))
 
-    def _retry_with_inhibitor_list(self, command: str) -> CommandOutput | None:
-        """Repeat a denied command to learn the cause. Return None if the key does not allow that.
-
-        The first attempt cannot add the list, because a restricted key needs the exact command. With a forced command,
-        any session is another power-off, so this one must be refused too.
-        """
-        output = self._run(f"sh -c '{LIST_INHIBITORS}; exec {command.strip()}'")
-        if output.is_refused_by_key:
-            return None
-        if not output.is_refused:
-            raise CommandFailedError(f"{self._address} denied the command, but not its retry. Check the machine")
+    def _run_past_inhibitors(self, call: SystemctlCall) -> CommandOutput:
+        """Run the plain command, and then the overrides for as long as the action is provably denied."""
+        output = self._run(call.plain)
+        for command in call.overrides:
+            if not output.is_denied:
+                break
+            retry = self._run(command)
+            if not (retry.is_refused or retry.is_refused_by_key):
+                return retry
+            if not retry.is_denied:
+                break  # The key or the sudo rule has no overrides. The first output has the reason.
         return output
 
     def _raise_if_failed(self, output: CommandOutput, blocked_by: str | None = None) -> None:
@@ -241,11 +248,12 @@ class SshDriver(Driver):
                 shorten(text, _INHIBITOR_LENGTH, placeholder="", break_on_hyphens=False, break_long_words=False)
                 for text in inhibitors[:_QUOTED_INHIBITORS]
             )
-            raise InhibitedError(f"a systemd inhibitor blocks {blocked_by}{self.context.quote(*texts)}")
-        if output.is_denied and not output.lists_inhibitors:
+            fix = f". To override it, {_RUN_INIT}" if self.context.overrides_use else ""
+            raise InhibitedError(f"a systemd inhibitor blocks {blocked_by}{self.context.quote(*texts)}{fix}")
+        if output.is_denied:
             raise CommandRejectedError(
                 f"{detail}. Check `systemd-inhibit --list` on that host, and that the command runs as root. To let "
-                "this key report inhibitors, run `homelab-autoscaler init` and its script again"
+                f"this key handle inhibitors, {_RUN_INIT}"
             )
         raise CommandRejectedError(f"{detail}. Check the command, and the sudo rules of {self._settings.user}")
 
