@@ -38,7 +38,7 @@ COPY api api
 COPY homelab_autoscaler homelab_autoscaler
 # Install into /program and leave /venv unchanged, so that the libraries layer stays the same.
 RUN export PYTHONPYCACHEPREFIX=/tmp/bytecode \
- && find api homelab_autoscaler ! -type d ! -name '*.*' -delete \
+ && find api homelab_autoscaler ! -type d ! -name '*.*' ! -name homelab-activity-check -delete \
  && /tools/bin/hatchling build --target wheel --directory /wheels \
  && python3 -m pip --python /venv install --no-compile --no-deps --no-index --no-warn-script-location \
       --root /program /wheels/*.whl \
