@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Node
 from homelab_api.v2alpha1.node import MeterRecord
 from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
@@ -24,6 +23,7 @@ from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.doctor.state import DoctorState
 
 CHECK_OUTCOMES: Final = {

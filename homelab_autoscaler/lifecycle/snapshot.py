@@ -180,7 +180,7 @@ class SlotSnapshot(SlotObjects):
         ended, record = self.shutdown_ended_at(), self.power_on_record
         if ended is None or (record is not None and record.is_manual_since(ended)):
             return None
-        if self.is_kubelet_running and self.takeover.refused_at == ended:
+        if self.is_kubelet_running and (self.takeover.refused_at == ended or self._is_retrying_refused_job):
             return None  # The guard `retry_backoff` delays the next Job, without delaying a handover.
         if record is not None and record.node_lease_renewed_at:
             ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.
@@ -191,6 +191,12 @@ class SlotSnapshot(SlotObjects):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None
+
+    @property
+    def _is_retrying_refused_job(self) -> bool:
+        record = self.shutdown_record
+        has_ended = any(job.finished and job.name == record.job_name for job in self.jobs)
+        return record.in_progress and record.sent_no_command and not has_ended
 
     def next_shutdown_at(self) -> datetime | None:
         """Return when a shutdown can start that waits only for the settle time of an earlier boot, or None."""

@@ -117,6 +117,13 @@ CASES = {
         {UPS_SERIES("Recovering"): "1 1 stale", UPS_SERIES("Mains"): "_ _ 1x90"},
     ),
     "WakeOnDemandNotReady": pool_case("WakeOnDemandReady", 5, 'status="False"', 'status="True"'),
+    "KeptOnByActivity": manager_case(
+        'homelab_autoscaler_slot_in_use_since_timestamp_seconds{group="pool",slot="m",reason="InUse"}',
+        60,
+        {**MACHINE, "reason": "InUse"},
+        f"{3570 - DAY}x90",
+        "0x90",
+    ),
     "KeptOnByStrayPod": manager_case(
         'homelab_autoscaler_slot_stray_pod_since_timestamp_seconds{group="pool",slot="m",stray_pod="lab/db"}',
         60,

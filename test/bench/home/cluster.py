@@ -6,6 +6,7 @@ import random
 from typing import TYPE_CHECKING, Any, Final
 
 from virtual import cluster as virtual
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import VirtualCluster, run_sync
 from virtual.daemon_sets import DaemonSet
 from virtual.longhorn import STORAGE_CLASS
@@ -91,6 +92,7 @@ class HomeCluster:
             slot = slot_manifest(node, name, "pool", virtual.NAMESPACE, power={})
             # Power drivers do not run on virtual time, so the slot uses scripts, which only the host can run.
             del slot["spec"]["power"]
+            slot["spec"]["activityCheck"] = ACTIVITY_CHECK
             for key in ("startupPodSpec", "shutdownPodSpec"):
                 on_host = {"nodeSelector": {"node-role.kubernetes.io/control-plane": ""}}
                 slot["spec"][key] = cluster.slot_body(name)["spec"][key] | on_host

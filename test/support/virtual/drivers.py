@@ -21,13 +21,17 @@ from aiohttp import StreamReader
 from aiohttp.test_utils import make_mocked_request
 
 from homelab_api import names
-from homelab_autoscaler.power.driver import DriverContext, StoppedError
+from homelab_autoscaler.power import activity
+from homelab_autoscaler.power.activity import run_ssh_command
+from homelab_autoscaler.power.driver import DriverContext, NoConnectionError, StoppedError
 from homelab_autoscaler.power.drivers import redfish
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.power.run import build_result, execute_request
+from homelab_autoscaler.power.ssh_commands import CommandOutput
 from homelab_autoscaler.power.transport.http_client import DeviceClient
 from kube_sandbox.kubelet.runtime import ContainerExit
+from virtual.activity import CHECK_SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -106,6 +110,15 @@ class _FakeSecretContext(DriverContext):
         return f"{key} of {name}".encode()
 
 
+def _run_check(settings: Any, command: str, check: Any, context: DriverContext) -> CommandOutput:
+    if not isinstance(context.clock, _LoopBridge):
+        return run_ssh_command(settings, command, check, context)
+    context.clock.wait(CHECK_SECONDS)
+    if (output := context.clock.request("check", command)) is None:
+        raise NoConnectionError("cannot connect")
+    return CommandOutput(0, output.encode())
+
+
 class DriverRun:
     """A `RunningContainer` that executes a power driver.
 
@@ -115,14 +128,24 @@ class DriverRun:
         job: The name of the Job.
         bmc: Returns the web application of the simulated BMC.
         kill_after: Kill the container after this many sleeps and requests, or None to let it finish.
+        check: See `MachineUse.answer`.
     """
 
     def __init__(
-        self, clock: SandboxClock, power_request: PowerRequest, job: str, bmc: Callable[[], Any], kill_after: int | None
+        self,
+        clock: SandboxClock,
+        power_request: PowerRequest,
+        job: str,
+        bmc: Callable[[], Any],
+        kill_after: int | None,
+        *,
+        check: Callable[[str], str | None],
     ) -> None:
         redfish.DeviceClient = _BridgedDeviceClient  # type: ignore[misc]
+        activity.run_ssh_command = _run_check
         self._clock = clock
         self._bmc = bmc
+        self._check = check
         self._kill_after = kill_after
         self._bridge = _LoopBridge(clock)
         self._stopping = asyncio.Event()
@@ -156,6 +179,8 @@ class DriverRun:
                 call_count += 1
                 if operation == "wait":
                     result = await self._sleep(argument)
+                elif operation == "check":
+                    result = self._check(argument)
                 elif operation == "call":
                     result = argument()
                 else:

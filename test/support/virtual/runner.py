@@ -44,6 +44,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime import Client
     from kube_sandbox.apiserver.request import User
+    from virtual.activity import MachineUse
 
     Choice = Callable[[WritePoint], Fault | None] | None
 
@@ -190,6 +191,10 @@ class VirtualPool(PoolClient):
         for _ in range(seconds):
             self._restart_if_killed()
             self._cluster.run(1)
+
+    @property
+    def use(self) -> MachineUse:
+        return self._cluster.scripts.use[MACHINE]
 
     def fail_shutdowns(self, code: int | None) -> None:
         """Let shutdown Jobs exit with this code, without a command. None repairs them."""

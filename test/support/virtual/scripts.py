@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from homelab_autoscaler.slot.job_identity import ENV_SLOT
 from kube_sandbox.kubelet.runtime import ContainerExit, NotReadyYetError, StartError
+from virtual.activity import MachineUse
 from virtual.drivers import SIGKILL_EXIT_CODE, DriverRun, power_request_of
 
 if TYPE_CHECKING:
@@ -50,6 +53,7 @@ class ScriptRuntime:
     Attributes:
         scripts: Behaviour overrides by (command, machine). Other scripts send their command once.
         runs: (command, machine, Job name) of every container that was started.
+        use: What answers the activity check of each machine.
         latest: The container that was started last.
     """
 
@@ -59,6 +63,7 @@ class ScriptRuntime:
         self._fleet = room.fleet
         self.scripts: dict[tuple[str, str], PowerScript] = {}
         self.runs: list[tuple[str, str, str]] = []
+        self.use: dict[str, Any] = defaultdict(MachineUse)
         self.latest: Any = None
         self.tasks: list[asyncio.Task[None]] = []
 
@@ -82,7 +87,10 @@ class ScriptRuntime:
         self.runs.append((command, machine, job))
         power_request = power_request_of(pod)
         if power_request is not None and (override is None or script.killed_after is not None):
-            driver_run = self.latest = DriverRun(self._clock, power_request, job, self._bmc, script.killed_after)
+            check = partial(self._check, machine)
+            driver_run = self.latest = DriverRun(
+                self._clock, power_request, job, self._bmc, script.killed_after, check=check
+            )
             self.tasks.append(driver_run.timer)
             return driver_run
         acknowledged = True
@@ -93,6 +101,9 @@ class ScriptRuntime:
         if run.timer is not None:
             self.tasks.append(run.timer)
         return run
+
+    def _check(self, machine: str, command: str) -> str | None:
+        return self.use[machine].answer(command) if self._fleet[machine].power == "up" else None
 
     def _bmc(self) -> Any:
         return self._room.bmc.app

@@ -3,6 +3,7 @@
 from capi.scenarios import CAPI_SCENARIOS
 
 from harness.scenarios.idle import IDLE_SCENARIOS
+from harness.scenarios.in_use import IN_USE_SCENARIOS
 from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
 from harness.scenarios.maintenance import MAINTENANCE_SCENARIOS
 from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
@@ -22,6 +23,7 @@ FEATURES = {
     "schedules": SCHEDULE_SCENARIOS,
     "idle": IDLE_SCENARIOS,
     "take back": TAKE_BACK_SCENARIOS,
+    "in use": IN_USE_SCENARIOS,
     "reclaims": RECLAIM_SCENARIOS,
     "manual power-on": MANUAL_POWER_ON_SCENARIOS,
     "staying on": STAYING_ON_SCENARIOS,

@@ -18,6 +18,7 @@ class Fault(StrEnum):
 
     LOGIN = "a wrong host key or password"
     CONNECTION = "no connection"
+    CHECK = "the script of the activity check is missing"
     LOST = "a shutdown has no result and no effect"
     LATE = "a shutdown has no result and takes effect minutes later"
 
@@ -30,6 +31,10 @@ class Computer:
         pool: The spec of its Group.
         slot: The spec of its slot.
         inhibited_until: A long command holds a systemd inhibitor until then.
+        in_use_since: When the current period with a login or a long command began.
+        answered_in_use: Its activity check has reported use, and neither an idle answer nor a power-off has followed.
+        forced_off: The latest order to power off was `unclaim --force`.
+        confirmed_logins: The person has allowed the running power test to end logins.
         drivers: When each running driver started, by its action, such as "off".
         kill_startup: Its next startup Job is killed after it has sent its command.
         has_power_off: The machine has accepted a driver's power-off in this boot.
@@ -50,6 +55,10 @@ class Computer:
     plugged_in: bool = True
     logged_in: bool = False
     inhibited_until: float = 0
+    in_use_since: float = 0
+    answered_in_use: bool = False
+    forced_off: bool = False
+    confirmed_logins: bool = False
     fault: Fault | None = None
     drivers: dict[str, float] = field(default_factory=dict)
     kill_startup: bool = False
@@ -83,6 +92,13 @@ class Computer:
     @property
     def is_reachable(self) -> bool:
         return self.is_up and self.plugged_in
+
+    def is_in_use(self, now: float, *, ignore_logins: bool = False) -> bool:
+        return (self.logged_in and not ignore_logins) or now < self.inhibited_until
+
+    def begin_use(self, now: float) -> None:
+        if not self.is_in_use(now):
+            self.in_use_since = now
 
     def command(self, command: str, sender: str, **behaviour: Any) -> None:
         """Start a boot or a shutdown. `behaviour` applies only to this one."""

@@ -30,6 +30,8 @@ _UNPROVEN_SECONDS: Final = 600
 """How long a running machine may still act on a power-off that had no result."""
 _REACTION_SECONDS: Final = 10
 """A request that arrives less than this before a shutdown Job starts counts as later than its command."""
+_UPS_SECONDS: Final = 15
+"""Until the operator has read that mains power is back."""
 _MAX_EVICTIONS: Final = 4
 """For one workload between two actions. This allows two drains, which each evict a pod and its replacement."""
 
@@ -93,6 +95,19 @@ class Judge:
         limit = self._computer.drivers["off"] - _REACTION_SECONDS
         if max(self._reachable_since, self._unproven_until()) < limit:
             self._wanted_at_power_off = {name for name, since in self._wanted_since.items() if since < limit}
+
+    def check_power_off_command(self) -> None:
+        """Check rule 4 when a power-off command arrives, whether or not the machine obeys it."""
+        computer, now = self._computer, self._cluster.seconds
+        is_in_use = computer.is_up and computer.is_in_use(now, ignore_logins=computer.confirmed_logins)
+        was_reported, computer.answered_in_use = computer.answered_in_use, False
+        if not computer.slot["activityCheck"] or not is_in_use or now - computer.in_use_since <= _REACTION_SECONDS:
+            return
+        has_power_cut = "ups" in computer.pool and computer.drivers["off"] < self._household.mains_since + _UPS_SECONDS
+        if has_power_cut or (computer.forced_off and computer.ordered_off):
+            self._household.counts["overrides of use"] += 1
+        elif computer.plugged_in or was_reported:
+            self._report("rule 4", "got a power-off command while it was in use")
 
     def check_end(self) -> None:
         """Check rule 3."""

@@ -103,6 +103,7 @@ class Network(threading.local):
 
     async def _run_command(self, create_session: Any, *_: object, **__: object) -> Any:
         session = create_session()
+        self._household.judges[self._computer.name].check_power_off_command()
         if self._is_inhibited():
             self._household.counts["refusals"] += 1
             session.data_received(_INHIBITORS, None)
@@ -110,7 +111,7 @@ class Network(threading.local):
             status = 1
         else:
             self._power_off()
-            status = None if self._computer.fault else 0
+            status = None if self._computer.fault in {Fault.LOST, Fault.LATE} else 0
         return mock.Mock(wait_closed=mock.AsyncMock(), get_exit_status=lambda: status), session
 
     def _send_packet(self, _route: object) -> None:
@@ -133,6 +134,7 @@ class Network(threading.local):
         if data == [_IPMI_POWER_UP]:
             self._power_on()
         elif data:
+            self._household.judges[computer.name].check_power_off_command()
             self._power_off()
         return {"data": [int(computer.machine.is_on)]}
 

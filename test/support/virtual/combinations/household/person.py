@@ -7,6 +7,7 @@ import math
 from collections import Counter
 from dataclasses import replace
 from datetime import datetime, timedelta
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
@@ -28,6 +29,7 @@ from homelab_simulation.machines.machine import MANUAL_SENDER
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import DEPLOYMENTS
 from kube_sandbox.kubelet.runtime import RUN_SECONDS
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.combinations.homelab import Homelab
 from virtual.combinations.household.computer import Computer, Fault
@@ -107,12 +109,23 @@ class Household(Homelab):
         self._mark_appeared(computer)
         self.machines.append(computer)
         self.judges[name] = Judge(self, computer)
-        self.note(f"machine {name}: untested={computer.untested}, {behaviour}")
+        has_check = rng.random() < 0.75
+        slot["spec"]["activityCheck"] = ACTIVITY_CHECK if has_check else None
+        cluster.scripts.use[name] = SimpleNamespace(answer=partial(self._answer_check, computer))
+        self.note(f"machine {name}: untested={computer.untested}, {has_check=}, {behaviour}")
         cluster.until("the machine has joined", lambda: self.takes_pods(name), step=10)
         metadata["namespace"], slot["spec"]["kubernetesNodeName"] = NAMESPACE, f"node-{name}"
         if computer.untested:  # As `init` creates it.
             metadata["annotations"] = PowerTest(cluster.time.now(), untested=True).to_annotation()
         cluster.client.create_json(Node, slot, NAMESPACE)
+
+    def _answer_check(self, computer: Computer, command: str) -> str | None:
+        if not computer.plugged_in or computer.fault is Fault.CHECK:
+            return "command not found" if computer.plugged_in else None
+        is_in_use = computer.is_in_use(self.cluster.seconds, ignore_logins="--ignore-logins" in command)
+        computer.answered_in_use = is_in_use
+        self.counts["answers in use"] += is_in_use
+        return "in use: the person works" if is_in_use else "idle"
 
     def run(self, seconds: float) -> None:
         """Advance time while the judges check the machines. A crashed operator is restarted."""
@@ -171,6 +184,7 @@ class Household(Homelab):
     def log_in(self, computer: Computer) -> str:
         if computer.logged_in or not computer.is_up:
             return ""
+        computer.begin_use(self.cluster.seconds)
         computer.logged_in = True
         return "the person logs in"
 
@@ -184,6 +198,7 @@ class Household(Homelab):
         if not computer.is_up or computer.has_power_off:
             return ""
         seconds = self._rng.choice((200, 900, 2400))
+        computer.begin_use(self.cluster.seconds)
         computer.inhibited_until = self.cluster.seconds + seconds
         return f"a command holds an inhibitor for {seconds} s"
 
@@ -233,6 +248,7 @@ class Household(Homelab):
         if not self._cli("unclaim", computer, *flags):
             return ""
         computer.adopted = computer.untested = computer.has_claimed = False
+        computer.forced_off = bool(flags) or (computer.forced_off and computer.ordered_off)
         computer.ordered_off |= bool(flags)
         return self._last_command
 
@@ -283,11 +299,15 @@ class Household(Homelab):
                 computer.under_test = True
                 computer.ordered_off |= line.startswith("Draining")
 
+        def confirm(_: str) -> bool:
+            computer.confirmed_logins = True
+            return True
+
         runner = PowerCycleRunner(
             cluster.client, self._clock(sleep), cluster.settings, cluster.slot(computer.name), echo
         )
         try:
-            runner.run(confirmed=True)
+            runner.run(confirmed=True, confirm=confirm)
         except CommandError as error:
             return f"the power test fails: {str(error)[:100]}" if computer.under_test else ""
         except _Cancelled:
@@ -295,6 +315,7 @@ class Household(Homelab):
             return "the power test is cancelled"
         finally:
             computer.under_test = False
+            computer.confirmed_logins &= "off" in computer.drivers  # A cancellation does not stop a running Job.
         computer.untested = False
         return "the power test passes"
 
@@ -388,7 +409,7 @@ class Household(Homelab):
     # Faults
 
     def break_driver(self, computer: Computer) -> str:
-        return self._set_fault(computer, Fault.LOGIN, Fault.CONNECTION)
+        return self._set_fault(computer, Fault.LOGIN, Fault.CONNECTION, Fault.CHECK)
 
     def lose_shutdown_results(self, computer: Computer) -> str:
         return self._set_fault(computer, Fault.LOST, Fault.LATE)

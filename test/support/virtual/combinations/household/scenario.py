@@ -17,7 +17,7 @@ _ACTION_COUNT: Final = 22
 _PAUSES: Final = (2, 15, 45, 150, 150, 400, 800)
 _USUAL: Final = {
     Household.press_button: 6,
-    Household.log_in: 1,
+    Household.log_in: 3,
     Household.claim: 3,
     Household.unclaim: 3,
     Household.start_backup: 3,
@@ -56,7 +56,15 @@ _UNDO: Final = {
     Household.undo_keep_off: 12,
     Household.return_machine: 12,
 }
-_OUTCOMES: Final = ("take-backs", "refusals", "killed startup Jobs", "cancelled waits", "cancelled power tests")
+_OUTCOMES: Final = (
+    "take-backs",
+    "refusals",
+    "answers in use",
+    "overrides of use",
+    "killed startup Jobs",
+    "cancelled waits",
+    "cancelled power tests",
+)
 
 
 class HouseholdScenario:

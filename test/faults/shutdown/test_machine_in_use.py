@@ -1,0 +1,393 @@
+"""A machine stays on while its activity check does not report idle, and is powered off afterwards."""
+
+from datetime import timedelta
+from types import SimpleNamespace
+
+import pytest
+from virtual.activity import ACTIVITY_CHECK
+from virtual.autoscaler import VirtualAutoscaler
+from virtual.cluster import NAMESPACE
+from virtual.drivers import power_request_of, redfish_slot_spec
+from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.ups import LOW_BATTERY, UPS_SPEC
+
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_autoscaler.actions import claims, keep_offs
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.power_test import PowerCycleRunner
+from homelab_autoscaler.power.result import ExitCode
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.views.slot_summary import summarize_slots
+from homelab_autoscaler.views.snapshot import read_pool_snapshot
+from homelab_simulation.autoscaler.options import AutoscalerOptions
+
+pytestmark = pytest.mark.faults
+
+RSYNC = "root is running rsync"
+REDFISH, SCRIPTS = redfish_slot_spec("m"), {}
+each_method = pytest.mark.parametrize("slot", [REDFISH, SCRIPTS], ids=["driver", "script"])
+
+
+@pytest.fixture
+def use(cluster):
+    return cluster.scripts.use["m"]
+
+
+def add_machine(cluster, slot=REDFISH, **group):
+    cluster.apply_group(**{"template": {"capacity": CAPACITY}, "wakeOnDemand": {"idleTimeout": "1m"}} | group)
+    cluster.add_machine(slot=slot | {"activityCheck": ACTIVITY_CHECK}, boot_seconds=5, stop_seconds=1)
+    cluster.run(2)
+
+
+def boot(cluster, slot=REDFISH, call=Call.WAKE_ON_DEMAND, **group):
+    add_machine(cluster, slot, **group)
+    return cluster.claim_and_wait_until_ready(call=call)
+
+
+def user(cluster):
+    return Actor(cluster.client, cluster.clock, "alice")
+
+
+def check_count(cluster):
+    return sum("activity" in job for _, _, job in cluster.scripts.runs)
+
+
+def shutdown_count(cluster):
+    return sum(command == "off" for command, _, _ in cluster.scripts.runs)
+
+
+def wait_for_reason(cluster, text=f"in use: {RSYNC}", within=200):
+    def reason():
+        return summarize_slots(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock))[0].reason
+
+    cluster.until(f"status shows {text}", lambda: text in reason(), within=within, step=5)
+
+
+def wait_until_off(cluster, within=660):
+    return cluster.until("off", lambda: cluster.power() == "off", within=within, step=5)
+
+
+def run_pod(cluster, within=10):
+    create_pending_pod(cluster.client, "work")
+    cluster.until("the pod is scheduled", lambda: cluster.get(Pod, "work").spec.node_name, within=within)
+
+
+def shut_down_manually(cluster):
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").command("off", "hand"))
+
+
+def idle_timeout(cluster, slot=REDFISH, **group):
+    boot(cluster, slot, **group)
+
+
+def unclaim(cluster, slot=REDFISH, **group):
+    claims.release(user(cluster), boot(cluster, slot, Call.MANUAL, **group))
+
+
+def power_button(cluster, slot=REDFISH, **group):
+    add_machine(cluster, slot, **group)
+    cluster.press_power_button()
+
+
+def power_button_with_kept_node(cluster, slot=REDFISH):
+    use = cluster.scripts.use.pop("m")
+    unclaim(cluster, slot, nodeObjects="Keep")
+    cluster.run(200)
+    assert cluster.power() == "off"
+    cluster.scripts.use["m"] = use
+    cluster.scripts.runs.clear()
+    cluster.press_power_button()
+
+
+def keep_off(cluster, slot=REDFISH, **group):
+    boot(cluster, slot, **group)
+    cluster.create_pod("app")
+    keep_offs.keep_off(user(cluster), cluster.slot(), None)
+
+
+def delete_claim(cluster, slot=REDFISH):
+    claim = boot(cluster, slot)
+    cluster.create_pod("app")
+    cluster.client.delete(type(claim), claim.name, NAMESPACE)
+
+
+def delete_slot(cluster, slot=REDFISH):
+    boot(cluster, slot)
+    cluster.create_pod("app")
+    cluster.client.delete(Node, "m", NAMESPACE)
+
+
+def end_of_window(cluster, slot=REDFISH):
+    add_machine(cluster, slot)
+    end = cluster.clock.now() + timedelta(minutes=2)
+    cluster.apply_schedule(schedule={"windows": [{"from": "08:00", "to": f"{end:%H:%M}"}]})
+    cluster.run(60)
+    cluster.create_pod("app")
+    cluster.run(360)
+
+
+@pytest.mark.slow
+@each_method
+def test_idle_machine_is_asked_only_when_its_release_is_due(cluster, slot):
+    boot(cluster, slot)
+    cluster.run(55)
+    assert check_count(cluster) == 0
+    wait_until_off(cluster, within=30)
+    cluster.run(400)
+    assert check_count(cluster) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@each_method
+@pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, power_button_with_kept_node])
+def test_machine_in_use_accepts_pods_and_powers_off_afterwards(cluster, use, cause, slot):
+    use.program = RSYNC
+    cause(cluster, slot)
+    wait_for_reason(cluster)
+    cluster.run(620)
+    assert (check_count(cluster), shutdown_count(cluster)) == (3, 0)
+    assert cluster.get(Group, "pool").status.health == "healthy"
+    assert cluster.condition(cluster.slot(), "Ready").status == "True"
+    run_pod(cluster)
+    use.program = ""
+    cluster.run(700)
+    assert check_count(cluster) == 3
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    assert wait_until_off(cluster) > 300
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@each_method
+@pytest.mark.parametrize("cause", [keep_off, delete_claim, delete_slot, end_of_window])
+def test_pods_that_must_leave_are_evicted_and_only_the_power_off_waits(cluster, use, cause, slot):
+    use.program = RSYNC
+    cause(cluster, slot, **({"drain": {"timeout": "1m", "onTimeout": "Force"}} if cause is keep_off else {}))
+    wait_for_reason(cluster)
+    cluster.run(1900)
+    assert (cluster.node().spec.unschedulable, cluster.get(Pod, "app"), shutdown_count(cluster)) == (True, None, 0)
+    use.program = ""
+    assert wait_until_off(cluster) > 300
+
+
+@pytest.mark.exhaustive
+def test_undone_keep_off_lets_a_machine_in_use_accept_pods(cluster, use):
+    use.program = RSYNC
+    keep_off(cluster)
+    wait_for_reason(cluster)
+    keep_offs.undo_keep_off(user(cluster), cluster.slot())
+    cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable, within=10)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("between", [f"in use: {RSYNC}", "nonsense"])
+def test_idle_answers_must_be_consecutive(cluster, use, between):
+    use.program = RSYNC
+    boot(cluster)
+    wait_for_reason(cluster)
+    for use.output in ("idle", between, "idle"):
+        cluster.restart()
+        cluster.run(310)
+    assert shutdown_count(cluster) == 0
+    wait_until_off(cluster, within=320)
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@each_method
+def test_use_that_begins_during_the_drain_stops_the_power_off(cluster, use, slot):
+    claim = boot(cluster, slot, Call.MANUAL, wakeOnDemand=None, drain={"timeout": "5m", "onTimeout": "Force"})
+    cluster.create_pod("db")
+    cluster.create_pdb("db", {"app": "db"})
+    claims.release(user(cluster), claim)
+    cluster.run(30)
+    assert cluster.node().spec.unschedulable
+    use.program = RSYNC
+    cluster.client.delete(Pod, "db", NAMESPACE)
+    wait_for_reason(cluster)
+    cluster.run(10)
+    assert (cluster.node().spec.unschedulable, cluster.refetch(claim).status.shutdown_attempts) == (False, 0)
+    assert len(cluster.commands()) == 1
+    cluster.create_pod("db")
+    use.program = ""
+    cluster.until("cordoned", lambda: cluster.node().spec.unschedulable, within=660, step=5)
+    assert wait_until_off(cluster) > 280, "the second drain gets its full timeout"
+
+
+@pytest.mark.exhaustive
+def test_use_that_begins_during_an_image_pull_stops_the_script(cluster, use):
+    cluster.set_power_script("off", "m", image_missing=True)
+    unclaim(cluster, SCRIPTS)
+    cluster.run(40)
+    use.program = RSYNC
+    cluster.run(25)
+    cluster.set_power_script("off", "m")
+    cluster.run(400)
+    assert shutdown_count(cluster) == 0
+
+
+def force(cluster):
+    claims.release(user(cluster), cluster.slot(), force=True)
+
+
+def kill_switch(cluster):
+    cluster.apply_schedule(schedule={"windows": [{"from": "08:00", "to": "20:00"}]}, killSwitch=True)
+
+
+def power_cut(cluster):
+    cluster.ups.report(LOW_BATTERY)
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("cause", [power_button, idle_timeout, unclaim, keep_off])
+@pytest.mark.parametrize("override", [force, kill_switch, power_cut])
+def test_override_powers_off_without_a_check(cluster, use, cause, override):
+    use.program = RSYNC
+    cause(cluster, ups=UPS_SPEC)
+    wait_for_reason(cluster)
+    override(cluster)
+    wait_until_off(cluster, within=30)
+    request = power_request_of(next(job for job in cluster.jobs() if "shutdown" in job.name).spec.template)
+    assert (check_count(cluster), request.check, request.overrides_use) == (1, None, True)
+
+
+@pytest.mark.exhaustive
+def test_force_does_not_apply_to_the_next_boot(cluster, use):
+    use.program = RSYNC
+    power_button(cluster)
+    wait_for_reason(cluster)
+    force(cluster)
+    wait_until_off(cluster, within=30)
+    cluster.press_power_button()
+    cluster.run(400)
+    assert cluster.power() == "up"
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("cause", [power_button, unclaim])
+def test_force_after_an_inhibitor_is_retried_at_once_and_then_backs_off(cluster, cause):
+    cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.INHIBITED)
+    cause(cluster)
+    cluster.run(100)
+    assert shutdown_count(cluster) == 1
+    force(cluster)
+    cluster.run(30)
+    assert shutdown_count(cluster) == 2
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("problem", ["output", "connection", "image", "hang"])
+def test_failed_check_keeps_the_machine_on_and_degrades_the_pool(cluster, use, problem):
+    use.output, use.is_connected = "nonsense", problem != "connection"
+    if problem in {"image", "hang"}:
+        cluster.set_power_script("query", "m", commands_sent=0, image_missing=problem == "image", hangs=True)
+    boot(cluster)
+    cluster.run(1800)
+    wait_for_reason(cluster, "its activity check failed", within=5)
+    assert (cluster.get(Group, "pool").status.health, shutdown_count(cluster)) == ("degraded", 0)
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"activityCheck": None}}))
+    wait_until_off(cluster, within=30)
+
+
+@pytest.mark.exhaustive
+@each_method
+def test_hung_machine_that_was_not_in_use_is_powered_off(cluster, use, slot):
+    boot(cluster, slot)
+    use.is_connected = False
+    cluster.set_behaviour("m", kubelet_hung=True)
+    wait_until_off(cluster, within=200)
+
+
+@pytest.mark.exhaustive
+def test_machine_without_a_kubelet_stays_on_only_while_it_reports_use(cluster, use):
+    boot(cluster)
+    use.program = RSYNC
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(1500)
+    assert shutdown_count(cluster) == 0
+    use.program = ""
+    wait_until_off(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, delete_claim])
+def test_machine_that_is_disconnected_in_use_gets_no_power_off_even_after_a_failed_wake(cluster, use, cause):
+    use.program = RSYNC
+    cause(cluster)
+    wait_for_reason(cluster)
+    use.is_connected = False
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(300)
+    cluster.create_claim()
+    cluster.run(2400)
+    assert shutdown_count(cluster) == 0
+    assert cluster.condition(cluster.slot(), "NeedsHuman").status == "True"
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, delete_claim])
+def test_machine_that_its_user_shuts_down_is_off_and_can_be_woken(cluster, use, cause):
+    use.program = RSYNC
+    cause(cluster)
+    wait_for_reason(cluster)
+    shut_down_manually(cluster)
+    cluster.until("off", lambda: cluster.slot().status.display_status == "Off", within=120, step=5)
+    run_pod(cluster, within=40)
+    assert (check_count(cluster), shutdown_count(cluster)) == (1, 0)
+
+
+@pytest.mark.exhaustive
+def test_running_check_does_not_delay_a_claim(cluster):
+    cluster.set_power_script("query", "m", commands_sent=0, hangs=True)
+    unclaim(cluster)
+    cluster.run(10)
+    claim = claims.claim(user(cluster), cluster.slot(), None).written
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=15)
+    assert [pod.status.phase for pod in cluster.pods() if "activity" in pod.name] == ["Running"]
+
+
+@pytest.mark.exhaustive
+def test_cluster_autoscaler_uses_a_machine_in_use_that_it_has_scaled_down(cluster, use):
+    use.program = RSYNC
+    boot(cluster, call=Call.INCREASE_SIZE, wakeOnDemand=None)
+    autoscaler = VirtualAutoscaler(cluster, AutoscalerOptions())
+    autoscaler.until("asked three times", lambda: check_count(cluster) == 3, within=2400)
+    create_pending_pod(cluster.client, "work")
+    autoscaler.until("the pod is scheduled", lambda: cluster.get(Pod, "work").spec.node_name, within=60)
+    use.program, end = "", cluster.seconds + 700
+    autoscaler.until("the use has long ended", lambda: cluster.seconds > end)
+    assert shutdown_count(cluster) == 0
+
+
+def power_test(cluster, confirm):
+    clock = SimpleNamespace(now=cluster.clock.now, monotonic=cluster.clock.monotonic, sleep=cluster.run)
+    PowerCycleRunner(cluster.client, clock, cluster.settings, cluster.slot()).run(confirmed=True, confirm=confirm)
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@each_method
+def test_power_test_ends_the_logins_that_its_confirmation_names(cluster, use, slot):
+    use.login = "alice is logged in"
+    boot(cluster, slot)
+    wait_for_reason(cluster, use.login)
+    power_test(cluster, lambda question: use.login in question)
+    cluster.run(400)
+    assert (shutdown_count(cluster), cluster.power()) == (1, "up")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("field", "error"), [("login", "Log out first"), ("program", "it is in use: x"), ("output", "check failed")]
+)
+def test_power_test_does_not_start_for_other_use_or_without_confirmation(cluster, use, field, error):
+    setattr(use, field, "x")
+    claim = boot(cluster, call=Call.MANUAL)
+    with pytest.raises(CommandError, match=error):
+        power_test(cluster, lambda _: field != "login")
+    assert cluster.refetch(claim).wants_machine
