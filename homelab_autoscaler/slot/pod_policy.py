@@ -92,6 +92,9 @@ class PodPolicy:
                 yield "spec.power.startup.wakeOnLan", _WAKE_ON_LAN_DISABLED
             for field, secret in _secret_references(slot.spec.power.to_json(), "spec.power"):
                 yield from self._secret_violations(field, secret)
+        if slot.spec.activity_check is not None:
+            for field, secret in _secret_references(slot.spec.activity_check.to_json(), "spec.activityCheck"):
+                yield from self._secret_violations(field, secret)
 
     def tokens_not_mounted(self, slot: Node) -> Iterator[tuple[str, str]]:
         """Yield (field path, message) for each pod that names a ServiceAccount but gets no token."""

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.addresses import invalid_addresses, url_fix
 from homelab_api.driver_catalog import DRIVERS, is_relay
+from homelab_api.http_requests import SECRET_PLACEHOLDER
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.lifecycle.jobs.command import check_request
 from homelab_autoscaler.maintenance.plan import validate_maintenance
 from homelab_autoscaler.provider.options import parse_threshold
 from homelab_autoscaler.provider.template import missing_capacity_message
@@ -22,6 +25,7 @@ from homelab_autoscaler.webhook.scheduled_machines import new_causes
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
+    from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, SlotsByDevice
     from homelab_autoscaler.slot.pod_policy import PodPolicy
@@ -39,7 +43,7 @@ _RISKY_SETTINGS: Final = {
 
 
 class SlotValidator:
-    """Checks a slot's labels, node name, power devices, taints, pod specs and `spec.killIfCommands`.
+    """Checks a slot's labels, node name, power devices, activity check, taints, pod specs and `spec.killIfCommands`.
 
     Args:
         get_group: Returns a Group by namespace and name, or None.
@@ -84,12 +88,13 @@ class SlotValidator:
             *self._validate_node_name(slot, old),
             *_validate_devices(conflicts, old),
             *new_causes(_address_errors(slot), _address_errors(old)),
+            *_validate_activity_check(slot, old),
             *self._validate_taints(slot, old),
             *self._validate_pod_specs(slot, old),
             *self._validate_process_patterns(slot, old),
         ]
         warnings = list(self._warnings(slot))
-        if old is None or old.spec.power != slot.spec.power:
+        if old is None or old.spec.power != slot.spec.power or old.spec.activity_check != slot.spec.activity_check:
             warnings += (*_power_warnings(slot), *_startup_warnings(slot))
         if conflicts and not causes:
             warnings.append(str(conflicts[0]))
@@ -199,17 +204,44 @@ def _taint_warnings(slots: Iterable[Node], group: Group | None) -> list[str]:
     return [f"{text}. {HIDDEN_TAINTS_FIX}" for slot in slots if (text := describe_hidden_taints(slot, group))]
 
 
+def _validate_activity_check(slot: Node, old: Node | None) -> Iterable[FieldCause]:
+    """Reject only new errors, so that a slot that was stored with one can still be edited. Its Job reports them."""
+    old_errors = set(_activity_check_errors(old)) if old else set()
+    for path, text in _activity_check_errors(slot):
+        if (path, text) not in old_errors:
+            yield FieldCause(path, f"Invalid value: {text}", "FieldValueInvalid")
+
+
+def _activity_check_errors(slot: Node) -> Iterable[tuple[str, str]]:
+    if (check := check_request(slot)) is None:
+        return
+    yield from check.conflicts()
+    path, request = "spec.activityCheck.http", check.step.settings.get("request", {})
+    if (placeholder := SECRET_PLACEHOLDER.search(str(request))) and "secretName" not in check.step.settings:
+        yield f"{path}.secretName", f'"{placeholder[0]}" in the request needs a Secret. Set secretName'
+    try:
+        re.compile(request.get("pattern", ""))
+    except (re.error, OverflowError) as error:
+        yield f"{path}.request.pattern", f'"{request["pattern"]}" is not a regular expression ({error}). Correct it'
+
+
+def _connections(slot: Node) -> Iterable[tuple[str, str, JsonObject]]:
+    """Yield the field path, name and settings of each power driver and of the activity check."""
+    yield from slot.spec.power.drivers() if slot.spec.power else ()
+    yield from slot.spec.activity_check.methods() if slot.spec.activity_check else ()
+
+
 def _address_errors(slot: Node | None) -> list[FieldError]:
     return [
         FieldError(f"{path}.{field}", value, fix, Blocks.NOTHING)
-        for path, driver, settings in (slot.spec.power.drivers() if slot and slot.spec.power else ())
+        for path, driver, settings in (_connections(slot) if slot else ())
         for field, value, fix in invalid_addresses(driver, settings)
     ]
 
 
 def _power_warnings(slot: Node) -> Iterable[str]:
     """Warn about driver settings that can lose data or expose credentials."""
-    for path, driver, settings in slot.spec.power.drivers() if slot.spec.power else ():
+    for path, driver, settings in _connections(slot):
         yield from (f"{path}.{field} {risk}" for field, risk in _RISKY_SETTINGS.items() if settings.get(field))
         # Most smart plugs have no HTTPS, so their owners could not act on this warning.
         if DRIVERS[driver].two_way and str(settings.get("address")).startswith("http:"):

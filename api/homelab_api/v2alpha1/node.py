@@ -178,6 +178,8 @@ class SlotSpec(Spec):
             return "spec.power: this operator version does not support the power-on driver"
         if self.shutdown_pod_spec is None and not (power and power.has_known_driver(power.shutdown)):
             return "spec.power: this operator version does not support the power-off driver"
+        if self.activity_check is not None and not self.activity_check.methods():
+            return "spec.activityCheck: this operator version does not support the method of the check"
         return ""
 
 

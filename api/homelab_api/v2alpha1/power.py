@@ -273,6 +273,13 @@ class ActivityCheck(KubeModel):
     http: Annotated[JsonObject | None, _driver_schema("HttpCheck")] = None
     """Send an HTTP request."""
 
+    def methods(self) -> list[tuple[str, str, JsonObject]]:
+        """Return the field path, name and settings of the method, or nothing if this version does not know it."""
+        fields = vars(self)
+        return [
+            (f"spec.activityCheck.{name}", name, fields[name]) for name in CHECK_METHODS if fields[name] is not None
+        ]
+
 
 class Sleep(StrEnum):
     """What happens to the Node object of a machine that is suspended instead of powered off."""

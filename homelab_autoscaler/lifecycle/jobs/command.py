@@ -170,8 +170,9 @@ def check_request(slot: Node) -> CheckRequest | None:
 
 
 def build_activity_check_command(slot: Node, check: CheckRequest, image: str) -> PowerCommand:
-    """Return a probe that runs only the activity check."""
-    probe = _probe_command(slot, (), slot.spec.power.shutdown if slot.spec.power else None, image)
+    """Return a probe that runs only the activity check, on the nodes that may run the shutdown."""
+    shutdown = slot.spec.shutdown_pod_spec or (slot.spec.power.shutdown if slot.spec.power else None)
+    probe = _probe_command(slot, (), shutdown, image)
     assert probe.request is not None
     return replace(probe, request=replace(probe.request, check=check))
 
@@ -211,7 +212,9 @@ def with_transcript(probe: PowerCommand) -> PowerCommand:
     return replace(probe, request=replace(probe.request, steps=steps, debug=True))
 
 
-def _probe_command(slot: Node, steps: Sequence[DriverStep], action_spec: Placement | None, image: str) -> PowerCommand:
+def _probe_command(
+    slot: Node, steps: Sequence[DriverStep], action_spec: Placement | MinimalPodSpec | None, image: str
+) -> PowerCommand:
     pod = MinimalPodSpec(
         image=image,
         command=list(PROBE_COMMAND),

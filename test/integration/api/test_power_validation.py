@@ -1,4 +1,4 @@
-"""Tests of CRD validation for `spec.power`."""
+"""Tests of CRD validation for `spec.power` and `spec.activityCheck`."""
 
 import pytest
 
@@ -16,6 +16,7 @@ CUSTOM_PDU = {**PDU, "profile": "custom", "commandOid": "1.3.6.1.{outlet}", "onV
 HTTP = {"address": "http://10.0.0.47", "powerOn": {"path": "/on"}, "powerOff": {"path": "/off"}}
 HTTP_RELAY = {**HTTP, "offEffect": "cutPower"}
 SCRIPT = {**PLUG, "kind": "homeassistant", "secretName": "ha", "entity": "script.off", "toggle": False}
+SENSOR = {"address": "http://10.0.0.5", "request": {"path": "/desk"}, "inUseValues": ["on"], "idleValues": ["off"]}
 
 
 def power_spec(shutdown, startup=None):
@@ -102,6 +103,26 @@ def test_invalid_power_config_is_rejected_with_field_and_fix(api, collection_pat
         api.create(collection_path(Node), {**slot, "spec": {"kubernetesNodeName": "rack-1", "power": power}})
     assert field in str(rejected.value)
     assert fix in str(rejected.value)
+
+
+@pytest.mark.parametrize(
+    ("check", "field", "fix"),
+    [
+        ({}, "", "set exactly one of ssh, http"),
+        ({"ssh": SSH, "http": SENSOR}, "", "set exactly one of ssh, http"),
+        ({"ssh": SSH | {"host": "me@desk"}}, ".ssh.host", "use a lower-case host name"),
+        ({"http": SENSOR | {"auth": "bearer"}}, ".http", "set secretName"),
+        ({"http": SENSOR | {"address": "https://10.0.0.5"}}, ".http", "for https, set exactly one of"),
+        ({"http": SENSOR | {"request": {"path": "desk"}}}, ".http.request.path", "start the path with a slash"),
+        ({"http": SENSOR | {"idleValues": ["off", "ON"]}}, ".http.idleValues", "remove it from one list"),
+    ],
+)
+def test_invalid_activity_check_is_rejected_with_field_and_fix(api, collection_path, check, field, fix):
+    slot = {"apiVersion": "infra.homecluster.dev/v2alpha1", "kind": "Node", "metadata": {"name": "rack-1"}}
+    spec = {"kubernetesNodeName": "rack-1", "power": {"redfish": BMC}}
+    with pytest.raises(ApiStatusError, match=f"spec.activityCheck{field}: .*{fix}"):
+        api.create(collection_path(Node), {**slot, "spec": spec | {"activityCheck": check}})
+    api.create(collection_path(Node), {**slot, "spec": spec | {"activityCheck": {"http": SENSOR}}})
 
 
 def without_none(value):

@@ -109,7 +109,7 @@ class TestOpenSsh:
             ("echo idle; echo details", Activity.IDLE, ""),
             ("echo 'in use: root is running rsync; a scrub'", Activity.IN_USE, "root is running rsync; a scrub"),
             ("echo 'unknown: zpool hangs. Check the disks'; exit 1", Activity.UNKNOWN, "zpool hangs. Check the disks"),
-            ("echo idle; exit 1", Activity.UNKNOWN, "exited with code 1. Run `homelab-autoscaler init`"),
+            ("echo idle; exit 1", Activity.UNKNOWN, "exited with code 1"),
             ("echo idle: no", Activity.UNKNOWN, "Check the command"),
             (r"printf '\377\0\nidle\n'", Activity.UNKNOWN, "Check the command"),
             ("true", Activity.UNKNOWN, "Check the command"),
@@ -149,14 +149,16 @@ class TestOpenSsh:
         assert ask(runner, host.check(**changes), host.both_secrets(key))[0] is Activity.UNKNOWN
         assert message in runner.result.message
 
-    @pytest.mark.parametrize("of_script", [False, True])
-    def test_key_of_the_shutdown_is_refused_in_any_format(self, runner, host, of_script):
+    @pytest.mark.parametrize("owner", ["driver", "script", "script with passphrase"])
+    def test_key_of_the_shutdown_is_refused_in_any_format(self, runner, host, owner):
         check, secrets, path = host.check(), host.both_secrets(), host.folder / "user"
         secrets["check"] = {"ssh-privatekey": asyncssh.read_private_key(path).export_private_key("pkcs8-pem").decode()}
-        if of_script:
+        if owner != "driver":
+            check = replace(check, shutdown=(), script_secrets=("device",))
+            secrets["device"] = {"key.pem": secrets["check"]["ssh-privatekey"]}
+        if owner == "script with passphrase":
             subprocess.run(["ssh-keygen", "-qp", "-a", "1", "-N", "only-the-script-has-it", "-f", path], check=True)
             secrets["device"] = {"config": "Port 2222", "id_ed25519": path.read_text()}
-            check = replace(check, shutdown=(), script_secrets=("device",))
         assert ask(runner, check, secrets)[0] is Activity.UNKNOWN
         assert "Create a separate key" in runner.result.message
         assert "Accepted" not in (host.folder / "sshd.log").read_text()
@@ -211,6 +213,7 @@ def test_unexpected_exception_is_unknown(runner, sensor, monkeypatch):
 
 def test_reason_is_one_short_line_without_markup_or_secrets(runner, sensor):
     sensor.reason = f"ann runs\n\x1b[2J \u202egnp <img> @all; {PASSWORD}; " + "more " * 500
+    sensor.state = lambda: "on"
     _, reason = ask(runner, sensor.check(), {"check": sensor.secrets})
     assert reason.startswith("ann runs [redacted] [redacted]; [withheld]; more")
     assert len(reason) <= activity.MAX_REASON_LENGTH

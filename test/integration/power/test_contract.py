@@ -4,11 +4,11 @@ import pytest
 from devices.catalog import DEVICES, as_case
 from devices.hostile import ECHOING_DEVICES, leaked
 
-from homelab_api.driver_catalog import DRIVERS
-from homelab_autoscaler.power import switching
+from homelab_api.driver_catalog import DRIVERS, is_relay
+from homelab_autoscaler.power import activity, switching
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.power.result import ExitCode
+from homelab_autoscaler.power.request import CheckRequest, DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import Activity, ExitCode
 
 
 def test_every_driver_is_covered():
@@ -54,6 +54,19 @@ def test_transcript_of_a_probe_shows_the_settings_the_exchange_and_the_state(run
     text = transcript.getvalue()
     for entry in (f"* driver {device.driver} {{", "> ", "< ", f"* state: {'on' if device.off_only else 'off'}"):
         assert f"s {entry}" in text, text
+
+
+@pytest.mark.slow
+def test_driver_repeats_an_outdated_activity_check_before_its_command(runner, device, monkeypatch):
+    answers = iter([activity.Answer(Activity.IDLE), activity.Answer(Activity.IN_USE)])
+    monkeypatch.setattr(activity, "ask", lambda *_: next(answers))
+    monkeypatch.setattr(activity, "_MAX_IDLE_AGE", -1)
+    if not device.off_only:
+        runner.switch(device, PowerAction.ON)
+    step = DriverStep(device.driver, device.settings() | {"cutRunning": is_relay(device.driver, device.settings())})
+    request = PowerRequest(PowerAction.OFF, (step,), 120, check=CheckRequest(DriverStep("ssh", {})))
+    assert runner.run(request, [device], {"device": device.secrets}) is ExitCode.INHIBITED, runner.messages
+    assert "off" not in device.commands()
 
 
 def test_wrong_credentials_are_reported_and_send_no_command(runner, device, action):

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '11'
+    homelab-autoscaler.dev/schema: '12'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -919,7 +919,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '11'
+    homelab-autoscaler.dev/schema: '12'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1330,7 +1330,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '11'
+    homelab-autoscaler.dev/schema: '12'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1514,7 +1514,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '11'
+    homelab-autoscaler.dev/schema: '12'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6880,7 +6880,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '11'
+    homelab-autoscaler.dev/schema: '12'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7128,7 +7128,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '11'
+    homelab-autoscaler.dev/schema: '12'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -8771,7 +8771,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '11'
+    homelab-autoscaler.dev/schema: '12'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
