@@ -35,7 +35,7 @@ SCRIPT_PATH: Final = "/usr/local/sbin/homelab-activity-check"
 MAX_REASON_LENGTH: Final = 200
 TIMEOUT: Final = 60.0
 """Seconds for one check, including the login."""
-_MAX_IDLE_AGE: Final = 3.0
+_MAX_IDLE_AGE: Final = 2.0
 """Seconds for which the answer "idle" allows a power-off command."""
 _MAX_NO_ANSWER_AGE: Final = 8.0
 """The same for a machine that need not answer. It is longer, because each attempt delays the command."""

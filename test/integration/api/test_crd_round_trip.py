@@ -420,7 +420,7 @@ def test_example_sets_every_schema_field(full):
     body = full.to_json()
     for part in ("spec", "status"):
         for path in field_paths(schema["properties"][part], f".{part}"):
-            if path.startswith(".spec.power"):
+            if path.startswith((".spec.power", ".spec.activityCheck")):
                 continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
             assert path in LAST_EXAMPLE_FIELDS or has_value(body, path.strip(".").split(".")), path
 

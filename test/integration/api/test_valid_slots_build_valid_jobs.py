@@ -8,7 +8,12 @@ from hypothesis import event, given, settings
 from hypothesis import strategies as st
 
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.jobs.command import PowerCommand, build_power_command
+from homelab_autoscaler.lifecycle.jobs.command import (
+    PowerCommand,
+    build_activity_check_command,
+    build_power_command,
+    check_request,
+)
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job, shutdown_job_name
 from homelab_autoscaler.power.request import PowerAction
 
@@ -221,3 +226,30 @@ def test_accepted_driver_config_builds_valid_job(api):
 
     check()
     assert next(accepted_count) >= 20, "too few slots were accepted for the test to be meaningful"
+
+
+SSH_CHECK = {"host": "desk", "secretName": "a", "hostKey": "ssh-ed25519 AAAA", "command": "x", "allowSharedUser": True}
+HTTP_CHECK = {
+    "address": "https://ha",
+    "caSecretName": "ca",
+    "secretName": "a",
+    "auth": "bearer",
+    "reasonField": "why",
+    "request": {"path": "/desk", "field": "state"},
+    "inUseValues": ["on"],
+    "idleValues": ["off"],
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("method", "check"), [("ssh", SSH_CHECK), ("http", HTTP_CHECK)])
+def test_slot_with_scripts_builds_valid_activity_check_job(api, method, check):
+    scripts = {"startupPodSpec": {"image": "busybox"}, "shutdownPodSpec": {"image": "busybox"}}
+    body = {"apiVersion": "infra.homecluster.dev/v2alpha1", "kind": "Node", "metadata": {"name": "desk"}}
+    body["spec"] = {"kubernetesNodeName": "desk", "activityCheck": {method: check}, **scripts}
+    slot = Node.model_validate(dry_run_create(api, SLOTS, body)[1])
+    request = check_request(slot)
+    assert request.step.settings.keys() >= check.keys()
+    job = build_job("check", "probe", slot, None, build_activity_check_command(slot, request, "operator"), OPTIONS)
+    status, response = dry_run_create(api, JOBS, {"apiVersion": "batch/v1", "kind": "Job", **job})
+    assert status == 201, response

@@ -23,6 +23,10 @@ class Sensor(HttpDevice):
 
     reason = "Steam is running"
 
+    def serve(self, request, method):
+        request.server.handle_error = lambda *_: None  # The client resets the connection if a response is too large.
+        super().serve(request, method)
+
     def state(self):
         return "off"
 
@@ -212,9 +216,9 @@ def test_unexpected_exception_is_unknown(runner, sensor, monkeypatch):
 
 
 def test_reason_is_one_short_line_without_markup_or_secrets(runner, sensor):
-    sensor.reason = f"ann runs\n\x1b[2J \u202egnp <img> @all; {PASSWORD}; " + "more " * 500
+    sensor.reason = "ann runs\n\x1b[2J \u202egnp <img> @all; the sesame game; " + "more " * 500
     sensor.state = lambda: "on"
-    _, reason = ask(runner, sensor.check(), {"check": sensor.secrets})
+    _, reason = ask(runner, sensor.check(), {"check": sensor.secrets | {"token": "sesame"}})
     assert reason.startswith("ann runs [redacted] [redacted]; [withheld]; more")
     assert len(reason) <= activity.MAX_REASON_LENGTH
 

@@ -112,9 +112,9 @@ def alone(driver):
 
 
 def review(body, *existing, old=None):
-    """Return the errors by field, and the warnings about `spec.power`."""
+    """Return the errors by field, and the warnings about drivers and the activity check."""
     index = index_by_device(map(Node.from_json, (*existing, *([old] if old else []))))
-    policy = PodPolicy(allow_wake_on_lan=True)
+    policy = PodPolicy(allow_wake_on_lan=True, forbidden_secrets=frozenset({"webhook-tls"}))
     validator = SlotValidator(lambda *_: None, lambda _: (), lambda *_: (), policy, bool, device_index=lambda: index)
     operation = "UPDATE" if old else "CREATE"
     decision = validator(
@@ -123,7 +123,7 @@ def review(body, *existing, old=None):
         )
     )
     errors = {cause.path: cause.message for cause in decision.causes}
-    return errors, [text for text in decision.warnings if text.startswith("spec.power")]
+    return errors, [text for text in decision.warnings if text.startswith(("spec.power", "spec.activityCheck"))]
 
 
 def test_every_driver_has_examples_of_one_device_and_of_two():
@@ -244,3 +244,46 @@ def test_unusual_addresses_are_accepted():
     unusual = [wol(broadcast="255.255.255.255"), ssh(host="1_a.2b"), shelly(address="http://büro.lan:/a:b")]
     for driver in (*unusual, *(driver for pair in SAME for driver in pair)):
         assert not review(slot("a", alone(driver)))[0]
+
+
+sensor = step("http", address="http://pi.lan/", request={"path": "/use"})
+
+
+@pytest.mark.parametrize(
+    ("shutdown", "check", "field", "fix"),
+    [
+        (ssh(secretName="off"), ssh(secretName="off"), "ssh.secretName", "Create a separate key"),
+        (ssh(), ssh(host="10.0.0.9", user="root"), "ssh.user", "set allowSharedUser: true"),
+        ({"sequence": [ipmi(), ssh(user="homelab-check")]}, ssh(), "ssh.user", "Use another user"),
+        (virsh(hostKey="a"), ssh(user="root", hostKey="b"), "ssh.user", "Use another user"),
+        (ssh(command="halt"), ssh(command="halt"), "ssh.command", "changes nothing"),
+        (http("/use"), sensor(), "http.request", "changes nothing"),
+        (ipmi(), ssh(host="10.0.0.300"), "ssh.host", "from 0 to 255"),
+        (ipmi(), sensor(address="http://pi.lan:0"), "http.address", "use a port"),
+        (ipmi(), sensor(caSecretName="webhook-tls"), "http.caSecretName", "separate Secret"),
+        (ipmi(), sensor(request={"path": "/$(secret.id)"}), "http.secretName", "Set secretName"),
+        (ipmi(), sensor(request={"path": "/", "pattern": "("}), "http.request.pattern", "Correct it"),
+    ],
+)
+def test_invalid_activity_check_is_rejected_unless_it_is_unchanged(shutdown, check, field, fix):
+    body = slot("a", alone(shutdown), activityCheck=check)
+    assert fix in review(body, old=slot("a", alone(shutdown)))[0][f"spec.activityCheck.{field}"]
+    assert review(body, old=body)[0] == {}
+
+
+@pytest.mark.parametrize(
+    ("shutdown", "check"),
+    [
+        (ssh(secretName="off"), ssh(secretName="check")),
+        (ssh(), ssh(user="root", allowSharedUser=True)),
+        (virsh(hostKey="a"), ssh(host="guest.lan", user="root", hostKey="b")),
+        (http(secret="a"), sensor(secretName="a")),
+    ],
+)
+def test_activity_check_that_cannot_power_off_is_accepted(shutdown, check):
+    assert review(slot("a", alone(shutdown), activityCheck=check)) == ({}, [])
+
+
+def test_new_activity_check_without_certificate_verification_gets_a_warning():
+    _, [warning] = review(slot("a", ipmi(), activityCheck=sensor(insecureSkipVerify=True)), old=slot("a", ipmi()))
+    assert warning.startswith("spec.activityCheck.http.insecureSkipVerify")
