@@ -170,7 +170,7 @@ def check_request(slot: Node) -> CheckRequest | None:
 
 
 def build_activity_check_command(slot: Node, check: CheckRequest, image: str) -> PowerCommand:
-    """Return a probe that runs only the activity check."""
+    """Return a probe that runs only the activity check, on the nodes that may run the shutdown."""
     shutdown = slot.spec.shutdown_pod_spec or (slot.spec.power.shutdown if slot.spec.power else None)
     probe = _probe_command(slot, (), shutdown, image)
     assert probe.request is not None
