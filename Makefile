@@ -105,7 +105,7 @@ e2e-vm: $(TEST_ENV) ## Run the end-to-end tests on a QEMU virtual machine (ARGS=
 
 # mypy reads the type annotations of the libraries that the operator and the examples import.
 .PHONY: lint
-lint: $(PROJECT_ENV) $(addprefix $(INSTALLED)-,runtime test lint) lint-text ## Check formatting, lint rules, types, import layers and text
+lint: $(PROJECT_ENV) $(addprefix $(INSTALLED)-,runtime test lint) lint-text lint-shell ## Check formatting, lint rules, types, import layers and text
 	@$(BIN)/ruff format --check .
 	@$(BIN)/ruff check .
 	@# The rule against importing private names is in preview. Preview mode would also change the other rules.
@@ -179,8 +179,8 @@ parallel-checks: $(TOOLS) $(INSTALLED)-chart
 test-cluster: $(TEST_ENV)
 	@$(BIN)/python -m pytest -v --tb=short -m '$(SCENARIOS)' -p no:randomly test/e2e/cluster $(ARGS)
 
-# Network tools and real servers for the power driver tests.
-SERVERS := curl dropbear-bin gnutls-bin ipmitool iproute2 iputils-ping libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps snmp snmpd sudo
+# Network tools and real servers for the tests of the power drivers and the activity check.
+SERVERS := busybox curl dropbear-bin gnutls-bin ipmitool iproute2 iputils-ping libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps rsync samba screen smbclient snmp snmpd sudo tmux
 TALOS := $(abspath $(VENV))/talos
 
 .PHONY: servers
@@ -194,6 +194,7 @@ test-partners: servers
 	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
 		$(CONDA) $(TALOS) --no-deps talosctl=1.12.6
 	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m '$(PARTNERS)' test/integration/power \
+		test/integration/install/test_activity_script.py \
 		test/integration/ups test/integration/home_assistant test/integration/install/test_init.py
 
 REAL := $(abspath $(VENV))/control-plane
@@ -321,6 +322,14 @@ TEXT ?= $(shell git ls-files '*.md' '*.py' '*.yaml' '*.yml' '*.tpl' '*.txt' '*.h
 lint-text: $(INSTALLED)-installer
 	@command -v vale >/dev/null || test -x $(VALE)/bin/vale || $(CONDA) $(VALE) vale=3.13.1
 	@PATH="$(VALE)/bin:$$PATH" vale --no-global --output=line $(TEXT)
+
+SHELLCHECK := $(abspath $(VENV))/shellcheck
+
+# Check the script that `init` installs on machines (needs micromamba).
+.PHONY: lint-shell
+lint-shell: $(INSTALLED)-installer
+	@command -v shellcheck >/dev/null || test -x $(SHELLCHECK)/bin/shellcheck || $(CONDA) $(SHELLCHECK) shellcheck=0.10.0
+	@PATH="$(SHELLCHECK)/bin:$$PATH" shellcheck homelab_autoscaler/install/homelab-activity-check
 
 ACTIONLINT := $(abspath $(VENV))/actionlint
 

@@ -80,6 +80,7 @@ nav:
       - Request machines:
           - guides/wake-on-demand.md
           - guides/schedules.md
+          - guides/activity-check.md
           - guides/reclaim.md
           - guides/reclaim-agent.md
           - guides/boot-throttling.md

@@ -15,7 +15,7 @@ printf '%s\n' MODULES=list COMPRESS=lz4 RESUME=none FSTYPE=ext4 >"$root/etc/init
 printf '%s\n' virtio_pci virtio_blk ext4 >"$root/usr/share/initramfs-tools/modules.d/guest"
 mmdebstrap --quiet --variant=apt --skip=check/empty --dpkgopt='path-exclude=/usr/share/'{doc,man,locale}'/*' \
   --include=linux-image-amd64,initramfs-tools,lz4,e2fsprogs,systemd-sysv,udev,dbus,libpam-systemd,polkitd \
-  --include=ifupdown,iproute2,iptables,conntrack,ethtool,procps,openssh-server,sudo \
+  --include=ifupdown,iproute2,iptables,conntrack,ethtool,procps,openssh-server,sudo,rsync,tmux \
   --include=containerd,runc,containernetworking-plugins trixie "$root"
 
 node=$(buildah mount "$(buildah from "$node_image")")

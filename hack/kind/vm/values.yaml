@@ -1,3 +1,4 @@
 # Helm values for `make e2e-vm`. By default, the operator pauses a machine's shutdowns after six in an hour.
 extraArgs:
   - --flapping-limit=100
+  - --activity-interval=20

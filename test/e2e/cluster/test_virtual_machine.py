@@ -1,10 +1,14 @@
 """Scenarios that need a real kernel. `make e2e-vm` runs them, and the tutorial, on a QEMU guest.
 
 Each starts with a running guest that the operator cannot access, and adds it to a pool with `init`.
+The activity check counts `guest.run` as a command over SSH, so do not poll with it while a power-off is due.
 """
 
+import contextlib
 import itertools
 import re
+import shlex
+import subprocess
 import sys
 import time
 from datetime import datetime
@@ -26,13 +30,30 @@ SHUTDOWN_HOOK = "/usr/lib/systemd/system-shutdown/e2e"
 KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 RESET_GUEST = f"""
 rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /run/wake-on /var/lib/e2e-volume {SHUTDOWN_HOOK}
+rm -rf /home/homelab-check/.ssh /var/lib/systemd/linger/alice
 rm -f /etc/systemd/system/*.wants/kubelet-after-sleep* /etc/systemd/system/*.wants/wake-on-lan*
+systemctl stop 'e2e-rsync*'
 pkill -KILL --full '^(/usr/bin/sleep|sleep|/var/tmp/e2e-game) 1d' || true
 if [ -e {KUBELET_CONFIG}.original ]; then
   mv {KUBELET_CONFIG}.original {KUBELET_CONFIG}
   systemctl restart kubelet
 fi
 """
+ADD_DESKTOP_USER = """
+id alice 2>/dev/null || useradd --create-home alice
+printf '%s required pam_%s.so\\n' auth permit account permit session systemd >/etc/pam.d/e2e
+loginctl enable-linger alice
+systemctl start user@$(id -u alice)
+"""
+START_TRANSFER = """
+ssh-keygen -q -t ed25519 -N '' -f /run/e2e-key
+cat /run/e2e-key.pub >>/root/.ssh/authorized_keys
+truncate --size=1G /run/e2e-file
+systemd-run --collect --unit=e2e-rsync rsync --bwlimit=1 -e 'ssh -i /run/e2e-key -o StrictHostKeyChecking=no' \
+  /run/e2e-file 127.0.0.1:/var/tmp
+"""
+LOGIND = "busctl call org.freedesktop.login1"
+LOGIN = "root used a terminal in the last hour"
 
 
 @pytest.fixture
@@ -96,6 +117,61 @@ def unclaim(pool, guest):
     """Release the guest, and return QEMU's state when the operator reports it as off."""
     pool.delete_claim(guest)
     return wait_until_off(pool, guest)
+
+
+def wait_for_value(cluster, read, expected):
+    """Wait until `read` returns `expected`. A failure shows the values that it has returned."""
+    seen = []
+
+    def matches():
+        seen.append(read())
+        return seen[-1] == expected
+
+    with contextlib.suppress(AssertionError):
+        cluster.until(expected, matches)
+    assert seen[-1] == expected, [value for value, _ in itertools.groupby(seen)]
+
+
+def wait_until_in_use(pool, guest, reason):
+    def message():
+        status = pool.slot(guest)["status"]
+        if not guest.is_on():
+            pytest.fail(f"powered off although {reason}: {status}")
+        conditions = {(c["type"], c["status"]): c.get("message") for c in status["conditions"]}
+        return conditions.get(("InUse", "True"), conditions)
+
+    wait_for_value(guest.cluster, message, f"in use: {reason}")
+
+
+def wait_for_answer(guest, answer, flags=""):
+    wait_for_value(guest.cluster, lambda: guest.run(f"homelab-activity-check {flags} || true").strip(), answer)
+
+
+@contextlib.contextmanager
+def logged_in(guest):
+    """Keep a shell open in an SSH terminal."""
+    command = [*shlex.split(guest.exec_command), "-tt", guest.name]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as client:
+        try:
+            wait_for_answer(guest, f"in use: {LOGIN}")
+            yield
+        finally:
+            client.terminate()
+
+
+def start_inhibitor(guest, name, flags="--what=shutdown"):
+    guest.run(f"systemd-run --collect --unit=e2e-{name} systemd-inhibit {flags} --who={name} --why=copying sleep 1d")
+    guest.cluster.until(f"the inhibitor {name} is active", lambda: name in guest.run("systemd-inhibit --list"))
+
+
+def start_graphical_session(guest, session_class):
+    """Register a session of alice with logind, as a display manager does, and return its ID."""
+    unit = f"e2e-{session_class}"
+    session = f"-p User=alice -p PAMName=e2e -E XDG_SESSION_TYPE=wayland -E XDG_SESSION_CLASS={session_class}"
+    guest.run(f"systemd-run --collect --unit={unit} --service-type=exec {session} sleep 1d")
+    cgroup = guest.run(f"cat /proc/$(systemctl show --value -p MainPID {unit})/cgroup")
+    assert "session-" in cgroup, guest.run("journalctl --lines=50")
+    return re.search(r"session-(\w+)", cgroup)[1]
 
 
 def failed_jobs(cluster):
@@ -185,9 +261,8 @@ def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, c
     wake_with_pod(guest, workload)
     pool.until_ready(guest)
     boot = boot_id(guest)
-    inhibit = "systemd-inhibit --what=shutdown --who=backup --why=copying sleep 1d"
-    guest.run(f"systemd-run --collect --unit=e2e-backup {inhibit}")
-    cluster.until("the inhibitor is active", lambda: "backup" in guest.run("systemd-inhibit --list"))
+    pool.change(guest, activityCheck=None)  # The check would find the inhibitor before the power-off command does.
+    start_inhibitor(guest, "backup")
 
     events = f"/api/v1/events?fieldSelector=involvedObject.uid%3D{uid(pool.slot(guest))}"
     workload.set_replicas(0)
@@ -205,6 +280,67 @@ def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, c
 
     workload.scale(0)
     guest.run("systemctl stop e2e-backup")  # This fails unless the backup is still running.
+    assert wait_until_off(pool, guest) == "shutdown"
+    installation.doctor()
+
+
+@pytest.mark.vm
+def test_activity_check_reads_sessions_and_inhibitors_from_logind(init, guest):
+    init(*POWER_OFF)
+    guest.run(ADD_DESKTOP_USER)
+    start_graphical_session(guest, "greeter")
+    start_inhibitor(guest, "delayer", "--what=shutdown:sleep --mode=delay")
+    start_inhibitor(guest, "buttons", "--what=handle-power-key:handle-lid-switch")
+    wait_for_answer(guest, "idle")
+
+    session = start_graphical_session(guest, "user")
+    wait_for_answer(guest, "in use: alice has a graphical session", "--sleep")
+    path = guest.run(f"{LOGIND} /org/freedesktop/login1 org.freedesktop.login1.Manager GetSession s {session}")
+    guest.run(f"{LOGIND} {path.split()[1]} org.freedesktop.login1.Session SetLockedHint b true")
+    start_inhibitor(guest, "player", "--what=sleep")
+    wait_for_answer(guest, "in use: alice has a graphical session")
+    wait_for_answer(guest, "in use: player inhibits sleep", "--sleep")
+
+    guest.run("systemctl stop 'e2e-*'")
+    wait_for_answer(guest, "idle")
+
+
+@pytest.mark.vm
+def test_activity_check_keeps_the_machine_on_until_use_ends_or_is_overridden(
+    init, pool, installation, cluster, guest, workload
+):
+    init(*POWER_OFF)
+    cluster.patch(f"{GROUPS}/{GROUP}", {"spec": {"wakeOnDemand": {"idleTimeout": "1m"}}})
+    with logged_in(guest):  # Force comes first, because the claim from init is never released as idle.
+        start_inhibitor(guest, "backup")
+        wait_for_answer(guest, f"in use: backup inhibits shutdown; {LOGIN}")
+        installation.command("unclaim", guest.name, "--force", "--yes")
+        assert wait_until_off(pool, guest) == "shutdown"
+
+    wake_with_pod(guest, workload)
+    pool.until_ready(guest)
+    boot = boot_id(guest)
+    wait_for_answer(guest, "idle")
+    with logged_in(guest):
+        workload.scale(0)
+        wait_until_in_use(pool, guest, LOGIN)
+        assert f"in use: {LOGIN}" in installation.command("status")
+        assert f"in use: {LOGIN}" in installation.command("explain", guest.name)
+        guest.run("tmux new-session -d sleep 1d")  # Each use starts before the previous one ends.
+    wait_until_in_use(pool, guest, "root is running sleep")
+
+    assert not guest.node()["spec"].get("unschedulable")
+    workload.scale(1)
+    assert list(workload.running().values()) == [guest.node_name]
+    workload.scale(0)
+
+    guest.run(START_TRANSFER)
+    wait_for_answer(guest, "in use: root is running rsync; root is running sleep")
+    guest.run("tmux kill-server")
+    wait_until_in_use(pool, guest, "root is running rsync")
+
+    assert (boot_id(guest), pool.commands(guest)) == (boot, ["on"])
+    guest.run("systemctl stop e2e-rsync")  # This fails unless the transfer is still running.
     assert wait_until_off(pool, guest) == "shutdown"
     installation.doctor()
 

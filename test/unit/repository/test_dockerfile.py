@@ -34,6 +34,16 @@ def test_build_context_includes_every_source_file():
     assert [name for name in needed if not is_in_build_context(name)] == []
 
 
+def test_build_keeps_the_activity_check_and_deletes_other_files_without_a_dot(tmp_path):
+    script = "homelab_autoscaler/install/homelab-activity-check"
+    for name in (script, "api/id_rsa"):
+        (tmp_path / name).parent.mkdir(parents=True)
+        (tmp_path / name).touch()
+    subprocess.run(re.search(r"find api .*-delete", DOCKERFILE)[0], shell=True, cwd=tmp_path, check=True)
+    assert [path for path in tmp_path.rglob("*") if path.is_file()] == [tmp_path / script]
+    assert is_in_build_context(script)
+
+
 @pytest.mark.parametrize(
     "folder", ["", "api/", "requirements/", "homelab_autoscaler/", "homelab_autoscaler/web/static/"]
 )

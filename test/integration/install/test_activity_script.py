@@ -1,0 +1,430 @@
+"""The activity check's script, on a machine that consists of namespaces. The guest of `make e2e-vm` has a real logind.
+
+Stand-ins follow these sources: zpool_main.c of OpenZFS, target.c of tgt, QemuServer/Helpers.pm and LXC.pm of Proxmox,
+and md.c, btrfs/sysfs.c, nfsd/nfs4state.c, iscsi_target_configfs.c and nvme/target/debugfs.c of Linux.
+"""
+
+import contextlib
+import shlex
+import subprocess
+from importlib.resources import files
+
+import pytest
+
+from kube_sandbox.testing.sync import eventually
+
+pytestmark = pytest.mark.partners
+
+CHECK = "/usr/local/sbin/homelab-activity-check"
+CONFIG = "/etc/homelab-autoscaler/activity.conf"
+DROP_INS = "/etc/homelab-autoscaler/activity.d"
+ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "TERM": "xterm", "HOME": "/root", "SHELL": "/bin/bash"}
+BOOT = f"""
+exec 3<"$1"
+for folder in /run /tmp /root /sys /usr/local /proc/fs /var/lib /var/cache /var/log; do
+  mount -t tmpfs -o mode=755 none $folder
+done
+chmod 1777 /tmp
+mkdir -p /run/upper /run/work /run/sshd /root/.ssh /usr/local/bin /usr/local/sbin
+mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work none /etc
+mount -t devpts -o newinstance,ptmxmode=666 none /dev/pts
+rm -rf /etc/homelab-autoscaler /etc/profile.d
+cat <&3 >{CHECK}
+chmod 755 {CHECK}
+printf '%s:*:%s:0::/tmp:/bin/bash\\n' root 0 alice 1000 homelab-check 999 sshd 100 nobody 65534 >/etc/passwd
+printf '%s\\n' 'Defaults use_pty' 'ALL ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers
+hostname localhost
+ip link set lo up
+ssh-keygen -q -t ed25519 -N '' -f /run/key
+printf '%s\\n' 'HostName 127.0.0.1' 'IdentityFile /run/key' 'StrictHostKeyChecking no' 'LogLevel error' \\
+  'KexAlgorithms curve25519-sha256' 'ConnectionAttempts 9' >/etc/ssh/ssh_config
+/usr/sbin/sshd -f /dev/null -h /run/key -o AuthorizedKeysFile=/run/key.pub -o StrictModes=no \\
+  -o 'Subsystem sftp internal-sftp'
+mkfifo /run/keyboard
+echo booted
+cat
+"""
+LOGIN = "in use: alice used a terminal in the last hour"
+POD_CGROUP = "0::/kubepods.slice/kubepods-besteffort.slice/cri-containerd-1.scope"
+
+
+class Machine:
+    def __init__(self, pid):
+        self._enter = ["nsenter", f"--target={pid}", "-m", "-n", "-u", "-C", f"--pid=/proc/{pid}/ns/pid_for_children"]
+
+    def run(self, script, *, check=True):
+        command = [*self._enter, "setsid", "sh", "-ec", f"cd /tmp\n{script}"]
+        return subprocess.run(command, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True, timeout=60, check=check)
+
+    def start(self, command):
+        """Start a service, which reads what `type` sends. Return its PID."""
+        return int(self.run(f"{command} 0<>/run/keyboard >>/run/output 2>&1 & echo $!").stdout)
+
+    def start_named(self, name):
+        self.run(f"ln -s /bin/sleep /run/{name}")
+        pid = self.start(f"/run/{name} 1d")
+        self.until(f"grep -q {name[:15]} /proc/{pid}/comm")
+        return pid
+
+    def type(self, line):
+        self.run(f"printf '%s\\n' {shlex.quote(line)} >/run/keyboard")
+
+    def write(self, path, text):
+        self.run(f"printf '%s\\n' {shlex.quote(text)} | install -D /dev/stdin {shlex.quote(path)}")
+
+    def replace_proc(self, pid, name, text):
+        self.write(f"/run/{pid}.{name}", text)
+        self.run(f"mount --bind /run/{pid}.{name} /proc/{pid}/{name}")
+
+    def until(self, condition):
+        eventually(lambda: not self.run(condition, check=False).returncode, condition, 20)
+
+    def log_in(self, command=""):
+        self.start(f"ssh -tt alice@host {shlex.quote(command)}")
+        self.until("grep -q @localhost /run/output")
+
+    def set_last_input(self, minutes_ago):
+        self.run(f"touch -a -d '{minutes_ago} minutes ago' /dev/pts/[0-9]*")
+
+    def answer(self, flags="", through=""):
+        result = self.run(f"{through} {CHECK} {flags} 2>&1", check=False)
+        (line,) = result.stdout.splitlines()
+        assert result.returncode == line.startswith("unknown: ")
+        return line
+
+    def expect(self, answer, flags=""):
+        """Wait for an answer, and require it a second time."""
+        with contextlib.suppress(AssertionError):
+            eventually(lambda: self.answer(flags) == answer, answer, 20)
+        assert self.answer(flags) == answer, self.run("ps axf; cat /run/output", check=False).stdout
+
+
+@pytest.fixture(params=["debian", pytest.param("busybox", marks=pytest.mark.exhaustive)])
+def machine(request):
+    command = ["unshare", "--pid", "--kill-child", "--mount-proc", "--net", "--uts", "--cgroup", "setsid", "sh", "-ec"]
+    command += [BOOT, "sh", files("homelab_autoscaler.install") / "homelab-activity-check"]
+    with subprocess.Popen(command, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as init:
+        assert init.stdout.readline() == b"booted\n"
+        machine = Machine(init.pid)
+        if request.param == "busybox":
+            machine.run("mkdir /run/bin; busybox --install -s /run/bin")
+            machine.run(f"sed -i '1c #!/run/bin/sh\\nPATH=/run/bin:$PATH' {CHECK}")
+        yield machine
+
+
+def test_login_counts_for_an_hour_after_its_last_input(machine):
+    assert machine.answer() == "idle"
+    machine.log_in()
+    machine.set_last_input(59)
+    machine.expect(LOGIN)
+    assert machine.answer("--ignore-logins") == "idle"
+    machine.set_last_input(61)
+    machine.run("echo broadcast >/dev/pts/0")
+    assert machine.answer() == "idle"
+    machine.type("")
+    machine.expect(LOGIN)
+
+
+@pytest.mark.parametrize(
+    "shell", ["sudo -i", "sudo su -", "bash -l; exit", "tmux new \\; set status-interval 1", "SCREENDIR=~/s screen -q"]
+)
+def test_forgotten_shell_is_idle_until_it_runs_a_program(machine, shell):
+    machine.log_in(shell)
+    machine.set_last_input(61)
+    machine.expect("idle")
+    machine.type("sleep 1d")
+    machine.expect(f"in use: {'root' if 'sudo' in shell else 'alice'} is running sleep", "--ignore-logins")
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("sleep 1d &", "alice is running sleep"),
+        ("true | sleep 1d", "alice is running sleep"),
+        ("sudo su -c 'sleep 1d'", "root is running sleep"),
+        ("./backup --password=secret", "alice is running backup"),
+        ("sh -c 'read answer'", "alice is running sh"),
+        ("while :; do :; done", "alice is running bash"),
+    ],
+)
+def test_program_in_a_terminal_counts_without_its_arguments(machine, line, reason):
+    machine.write("/tmp/backup", "#!/bin/sh\nsleep 1d")
+    machine.log_in()
+    machine.type(line)
+    machine.expect(f"in use: {reason}", "--ignore-logins")
+
+
+@pytest.mark.parametrize("client", ["ssh -tt alice@host", "ssh alice@host sh"])
+def test_loop_of_short_commands_is_never_idle(machine, client):
+    machine.start(client)
+    machine.type("while touch started; do :; done")
+    machine.until("test -e started")
+    assert all("alice is running" in machine.answer() for _ in range(5))
+
+
+@pytest.mark.parametrize(
+    ("client", "program"),
+    [
+        ("rsync --bwlimit=1 /bin/bash alice@host:", "rsync"),
+        ("sftp alice@host", "sftp"),
+        ("sftp -s /usr/lib/openssh/sftp-server alice@host", "sftp-server"),
+        ("ssh alice@host 'cat >received; true'", "cat"),
+    ],
+)
+def test_transfer_over_ssh_counts_until_it_ends(machine, client, program):
+    pid = machine.start(client)
+    machine.expect(f"in use: alice is running {program}", "--sleep --ignore-logins")
+    machine.run(f"kill {pid}")
+    machine.expect("idle")
+
+
+@pytest.mark.parametrize("server", ["sshd-session", "dropbear"])
+def test_command_counts_under_other_ssh_servers(machine, server):
+    machine.write(f"/run/{server}", "#!/bin/sh\nsetsid sleep 1d")
+    machine.start(f"/run/{server}")
+    machine.expect("in use: root is running sleep")
+
+
+def test_idle_connections_and_services_are_idle(machine):
+    machine.start("ssh -N -M -S /run/master alice@host")
+    machine.start("ssh -T alice@host")
+    machine.start_named("unattended-upgr")
+    machine.until("test -e /run/master; pgrep -x bash")
+    machine.expect("idle")
+
+
+def test_check_does_not_count_itself_or_other_checks(machine):
+    machine.write(f"{DROP_INS}/slow", "#!/bin/sh\n[ -z $1 ] || sleep 1d\necho idle")
+    machine.start(f"ssh root@host '{CHECK} --sleep; exit'")
+    machine.start(f"ssh homelab-check@host sudo -n {CHECK} --sleep")
+    machine.until("test $(pgrep -cx sleep) = 2")
+    for login in ("root@host", "homelab-check@host sudo -n", "-tt alice@host sudo sh"):
+        assert machine.answer(through=f"ssh -n {login}") == "idle"
+
+
+def test_manual_check_does_not_count_its_own_terminal(machine):
+    machine.log_in()
+    machine.type(f"sudo {CHECK} | cat >answer")
+    machine.until("test -s answer")
+    assert machine.run("cat answer").stdout == "idle\n"
+
+
+def test_names_cannot_inject_commands_lines_or_markup(machine):
+    machine.run("sed -i 's/^alice/$(>hacked)<b>/' /etc/passwd")
+    name = shlex.quote("/run/) Z\nidle;`>h`\x1b\\")
+    machine.run(f"ln -s /bin/sleep {name}; tmux new -d setpriv --reuid=1000 {name} 1d")
+    machine.expect("in use: ?(?hacked)?b? is running ) Zidle???h???")
+    machine.run("test ! -e h; test ! -e hacked")
+
+
+def test_terminals_and_servers_in_pods_and_containers_are_idle(machine):
+    terminal = int(machine.run("tmux new -dP -F '#{pane_pid}' sleep 1d").stdout)
+    machine.expect("in use: root is running sleep")
+    machine.write("/usr/local/bin/tgtadm", "echo 'I_T nexus: 1'")
+    for pid in (terminal, machine.start_named("tgtd"), machine.start_named("dnf")):
+        machine.replace_proc(pid, "cgroup", POD_CGROUP)
+    machine.start("unshare --pid --fork tmux -L container -D")
+    machine.until("tmux -N -L container new -d sleep 1d")
+    assert machine.answer() == "idle"
+
+
+def test_console_counts_only_after_a_login(machine):
+    def start_on_console(name, parent=1):
+        pid = machine.start_named(name)
+        machine.replace_proc(pid, "stat", f"{pid} ({name}) S {parent} {pid} {pid} 1025 {pid}")
+        return pid
+
+    *_, login = map(start_on_console, ("agetty", "Xorg", "tuigreet", "login"))
+    assert machine.answer() == "idle"
+    start_on_console("sway", login)
+    assert machine.answer() == "in use: root is running sway"
+    start_logind(machine, LockedHint="yes")
+    assert machine.answer("--sleep") == "idle"
+
+
+def start_logind(machine, inhibitor="", **changes):
+    session = {"User": 1000, "VTNr": 1, "Type": "wayland", "Class": "user", "State": "active"} | changes
+    shown = "User=0\nType=tty\nClass=user\nIdleHint=yes\n\n" + "\n".join(f"{k}={v}" for k, v in session.items())
+    machine.write("/usr/local/bin/loginctl", f"#!/bin/sh\n[ $1 = list-sessions ] && seq 2 || echo '{shown}'")
+    inhibitors = f'a(ssssuu) 2 "shutdown" "kubelet" "a \\"block\\" \\\\" "delay" 0 1 {inhibitor}'
+    machine.write("/usr/local/bin/busctl", f"#!/bin/sh\nprintf '%s\\n' '{inhibitors}'")
+    machine.start_named("systemd-logind")
+
+
+@pytest.mark.parametrize(
+    ("session", "counts_with"),
+    [
+        ({"Type": "x11"}, ("", "--sleep")),
+        ({"LockedHint": "yes"}, ("",)),
+        ({"IdleHint": "yes"}, ("",)),
+        ({"Class": "greeter"}, ()),
+        ({"State": "closing"}, ()),
+    ],
+)
+def test_graphical_session_counts_depending_on_its_state(machine, session, counts_with):
+    start_logind(machine, **session)
+    for flag in ("", "--sleep", "--ignore-logins"):
+        assert machine.answer(flag) == ("in use: alice has a graphical session" if flag in counts_with else "idle")
+
+
+@pytest.mark.parametrize(
+    ("what", "mode", "blocked"),
+    [
+        ("shutdown:idle", "block", "shutdown"),
+        ("sleep", "block-weak", "sleep"),
+        ("handle-power-key:handle-suspend-key:handle-lid-switch", "block", None),
+    ],
+)
+def test_inhibitor_counts_only_for_the_action_that_it_blocks(machine, what, mode, blocked):
+    start_logind(machine, f'"{what}" "restic -p secret" "sleep, shutdown" "{mode}" 0 1')
+    for action, flag in {"shutdown": "", "sleep": "--sleep"}.items():
+        expected = f"in use: restic inhibits {action}" if action == blocked else "idle"
+        assert machine.answer(f"{flag} --ignore-logins") == expected
+
+
+def test_dpkg_counts_while_it_holds_its_lock(machine):
+    control = "Package: slow\nVersion: 1\nArchitecture: all\nMaintainer: test\nDescription: test"
+    machine.write("/tmp/slow/DEBIAN/control", control)
+    machine.write("/tmp/slow/DEBIAN/postinst", "#!/bin/sh\nread line")
+    machine.run("dpkg-deb --build slow; mkdir /var/lib/dpkg")
+    machine.start("dpkg -i slow.deb")
+    machine.expect("in use: a package manager is running", "--ignore-logins")
+    machine.type("")
+    machine.expect("idle")
+    machine.run("dpkg -s slow | grep 'ok installed'")
+
+
+def test_smb_counts_only_while_a_file_is_open(machine):
+    machine.write("/etc/samba/smb.conf", "[global]\nmap to guest = bad user\n[share]\npath = /tmp/a b\nguest ok = yes")
+    machine.write("/tmp/a b/my films/film", "")
+    machine.run("mkdir -p /var/lib/samba/private /var/log/samba /run/samba; smbd")
+    machine.until("ss -ltn | grep :445")
+    machine.run("""smbclient -N //127.0.0.1/share -c 'notify "my films"' >/dev/null 2>&1 &""")
+    machine.until("smbstatus --locks | grep films")
+    assert machine.answer() == "idle"
+    client = machine.start("smbclient -N //127.0.0.1/share")
+    machine.type('open "my films/film"')
+    machine.expect("in use: nobody has a file open over SMB", "--ignore-logins")
+    machine.run(f"kill {client}")
+    machine.expect("idle")
+
+
+ISCSI = "/sys/kernel/config/target/iscsi/iqn.nas/tpgt_1"
+ZPOOL = "/usr/local/bin/zpool"
+
+
+@pytest.mark.parametrize(
+    ("path", "idle", "busy", "reason"),
+    [
+        (ZPOOL, "echo '  scan: scrub paused since'", "echo '  scan: scrub in progress since'", "a ZFS scrub"),
+        (ZPOOL, "echo no pools available", "echo '  scan: resilver (mirror-0) in progress since'", "a ZFS resilver"),
+        ("/sys/fs/btrfs/1/exclusive_operation", "balance paused", "device replace", "a Btrfs"),
+        ("/sys/block/md0/md/sync_completed", "none", "128 / 4096", "an mdraid"),
+        (f"{ISCSI}/acls/iqn.pc/info", "No active iSCSI Session", "TARG_SESS_STATE_LOGGED_IN", "an iSCSI"),
+        (f"{ISCSI}/dynamic_sessions", "", "iqn.pc", "an iSCSI"),
+        ("/usr/local/bin/tgtadm", "echo I_T nexus information:", "echo I_T nexus: 1", "an iSCSI"),
+        ("/sys/kernel/debug/nvmet/nqn.nas/ctrl1/hostnqn", "", "nqn.pc", "an NVMe-oF"),
+    ],
+)
+def test_storage_counts_only_while_it_is_busy(machine, path, idle, busy, reason):
+    machine.run("mkdir -p /sys/module/zfs /sys/kernel/config/nvmet /sys/class/iscsi_session/session1")
+    machine.start_named("tgtd")
+    machine.write(path, idle)
+    assert machine.answer() == "idle"
+    machine.write(path, busy)
+    assert machine.answer("--ignore-logins").startswith(f"in use: {reason}")
+
+
+def test_btrfs_scrub_counts(machine):
+    machine.start_named("btrfs")
+    assert machine.answer() == "in use: a Btrfs operation is running"
+
+
+def test_connection_to_an_nvme_target_counts(machine):
+    machine.write("/sys/kernel/config/nvmet/ports/1/addr_trsvcid", "22")
+    assert machine.answer() == "idle"
+    machine.start("ssh -N host")
+    machine.expect("in use: an NVMe-oF client is connected")
+
+
+def test_nfs_counts_open_files_and_recent_traffic(machine):
+    machine.run(f"sed -i s,/proc/net/rpc/nfsd,/run/nfsd, {CHECK}")
+    machine.write("/proc/fs/nfsd/threads", "8")
+    machine.write("/run/nfsd", "io 0 0")
+    assert machine.answer() == "idle"
+    for counters in ("io 512 0", "io 512 64"):
+        machine.write("/run/nfsd", counters)
+        assert machine.answer() == machine.answer() == "in use: files were read or written over NFS"
+        machine.run("touch -d '5 minutes ago' /run/homelab-activity-check.nfs")
+        assert machine.answer() == "idle"
+    machine.write("/proc/fs/nfsd/clients/3/states", "- 0x01: { type: open, access: r-, deny: -- }")
+    assert machine.answer() == "in use: a file is open over NFS"
+    machine.write("/proc/fs/nfsd/clients/3/info", "status: courtesy")  # The client has been powered off.
+    assert machine.answer() == "idle"
+
+
+def test_only_running_guests_count(machine):
+    machine.write("/run/libvirt/network/default.pid", str(machine.start_named("dnsmasq")))
+    machine.write("/run/qemu-server/99.pid", "30000")
+    assert machine.answer() == "idle"
+    machine.write("/run/libvirt/qemu/win 11.pid", str(machine.start_named("qemu-system-x86_64")))
+    machine.write("/run/qemu-server/100.pid", str(machine.start_named("kvm")))
+    machine.replace_proc(machine.start_named("init"), "cgroup", "0::/lxc/101/ns/init.scope")
+    assert machine.answer() == "in use: guest 100 is running; guest 101 is running; guest win 11 is running"
+
+
+def test_failing_tool_is_unknown_unless_it_is_unused_or_ignored(machine):
+    for tool in ("zpool", "smbstatus", "loginctl", "busctl", "tgtadm"):
+        machine.write(f"/usr/local/bin/{tool}", "exit 1")
+    assert machine.answer() == "idle"
+    machine.run("mkdir -p /sys/module/zfs /etc/homelab-autoscaler")
+    for daemon in ("smbd", "systemd-logind", "tgtd"):
+        machine.start_named(daemon)
+    for name in ("zfs", "smb", "iscsi", "inhibitors", "desktops"):
+        fix = f'Repair its service, or add "ignore-check {name}" to {CONFIG}.'
+        assert machine.answer() == f"unknown: the check {name} failed. {fix}"
+        machine.run(f"echo ignore-check {name} >>{CONFIG}")
+    assert machine.answer() == "idle"
+
+
+def test_hung_check_is_killed_and_does_not_hide_use(machine):
+    machine.run(f"sed -i s/^TIME_LIMIT=.*/TIME_LIMIT=2/ {CHECK}")
+    machine.write(f"{DROP_INS}/hang", "trap '' TERM; sleep 1d")
+    assert machine.answer().startswith(f"unknown: the check {DROP_INS}/hang took more than 2 seconds.")
+    machine.until("! pgrep -x sleep")
+    machine.write(f"{DROP_INS}/stream", "echo in use: a film is playing")
+    assert machine.answer() == "in use: a film is playing"
+
+
+def test_drop_in_without_a_valid_answer_is_unknown(machine):
+    path = f"{DROP_INS}/nfs"  # The built-in check with this name succeeds.
+    for script in ("true", "echo idle; exit 1", "yes idle", "echo 'in use: '"):
+        machine.write(path, script)
+        assert machine.answer().startswith(f"unknown: the check {path} failed. It must be executable")
+    machine.run(f"mv {path} {path}~")
+    machine.write(path, "echo idle")
+    assert machine.answer() == "idle"
+    machine.run(f"chmod -x {path}")
+    assert machine.answer().startswith("unknown: ")
+    machine.write(CONFIG, "ignore-check nfs")
+    assert machine.answer() == "idle"
+
+
+def test_ignored_user_does_not_hide_other_users(machine):
+    start_logind(machine)
+    machine.log_in()
+    machine.run("tmux new -d sleep 1d")
+    machine.write(CONFIG, "# Kiosk\n\nignore-user alice # automatic login\nignore-user roo")
+    machine.expect("in use: root is running sleep")
+
+
+def test_invalid_call_or_configuration_is_unknown_with_a_fix(machine):
+    assert machine.answer("--slep") == "unknown: invalid argument --slep. Use --sleep or --ignore-logins."
+    assert machine.answer(through="setpriv --reuid=1000") == "unknown: the check needs root. Run it with sudo."
+    for line, problem in {
+        "ignore alice": "invalid line 'ignore alice'",
+        "ignore-user a b": "invalid line 'ignore-user a b'",
+        "ignore-check samba": "no check is named 'samba'",
+    }.items():
+        machine.write(CONFIG, line)
+        assert machine.answer().startswith(f"unknown: {CONFIG}: {problem}. Use ")
