@@ -48,7 +48,7 @@ from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_
 from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, PowerMethod, suggested_methods
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime.client.patch import MergePatch, merge
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
@@ -156,7 +156,7 @@ class Init:
         self._terminal.print()
 
         again = self._installation.command("init", *node_names, *self._options.repeated_flags)
-        updated = self._apply_checks(slots, again)
+        self._apply_checks([slot for slot in slots if slot.name in self._applied & self._added_checks.keys()], again)
         if unapplied and not self._apply(unapplied):
             self._terminal.print(f"Not applied. Commit {self._options.file} to Git, or apply and test it with:")
             self._terminal.print(f"  {again} --apply")
@@ -167,7 +167,8 @@ class Init:
             self._print_test_commands(unapplied)
             return
         # Without a terminal, the user has had no chance to run the setup commands.
-        may_be_unprepared = () if self._terminal.is_interactive else filter(_uses_ssh, [*unapplied, *updated])
+        changed = [slot for slot in slots if slot.name not in self._applied or slot.name in self._added_checks]
+        may_be_unprepared = () if self._terminal.is_interactive else filter(_uses_ssh, changed)
         untested = [slot.name for slot in (may_be_unprepared if secrets_exist else slots)]
         prepared = [slot for slot in slots if slot.name not in untested]
         if untested:
@@ -393,27 +394,27 @@ class Init:
             else:
                 self._terminal.print(f"Add this to the manifest of the slot {name}:\n{as_yaml([{'spec': fields}])}")
 
-    def _apply_checks(self, slots: Sequence[Node], again: str) -> list[Node]:
-        """Add the checks to the slots that are in the cluster, if the user agrees. Return the changed slots."""
+    def _apply_checks(self, slots: Sequence[Node], again: str) -> None:
+        """Add the checks to the slots that are in the cluster, if the user agrees."""
         client, namespace = self._installation.client, self._installation.namespace
-        slots = [slot for slot in slots if slot.name in self._applied and slot.name in self._added_checks]
         if slots and not self._may_apply(f"the activity check of {', '.join(slot.name for slot in slots)}"):
             self._terminal.print("The activity check is not active yet. Commit it to Git, or apply it with:")
             self._terminal.print(f"  {again} --apply")
-            return []
+            return
         for slot in slots:
             fields = {ACTIVITY_CHECK: self._added_checks[slot.name]}
             patch: JsonObject = {"spec": fields}
             last_applied = slot.metadata.annotations.get(_LAST_APPLIED)
             if last_applied and self._find_spec(slot.name, self._read_file()).get(ACTIVITY_CHECK):
                 # This lets `kubectl apply` remove the check after the user deletes it from the file.
-                patch["metadata"] = {"annotations": {_LAST_APPLIED: json.dumps(merge(json.loads(last_applied), patch))}}
+                body = json.loads(last_applied)
+                body["spec"] |= fields
+                patch["metadata"] = {"annotations": {_LAST_APPLIED: json.dumps(body)}}
             if client.patch(Node, slot.name, namespace, MergePatch(patch)).spec.activity_check is None:
                 raise CommandError(
                     "the cluster does not support spec.activityCheck. Upgrade the operator and its CRDs."
                 )
             self._terminal.print(f"Applied the activity check of {slot.name}. The machine stays on if the check fails.")
-        return slots
 
     def _may_apply(self, what: str) -> bool:
         decision = self._options.apply

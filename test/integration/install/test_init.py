@@ -7,10 +7,11 @@ import ssl
 import subprocess
 import sys
 
+import asyncssh
 import pytest
 import yaml
 from devices.ipmi import IpmiBmc
-from devices.openssh import OpenSshMachine
+from devices.openssh import FreshMachine, OpenSshMachine
 from devices.sushy import SushyBmc
 from devices.talos import TalosMachine
 from driver_pages import yaml_documents
@@ -26,6 +27,7 @@ from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPAC
 pytestmark = pytest.mark.timeout(400)
 
 COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli", "init"]
+NO_CHECK = "--no-activity-check"
 
 
 class Lab:
@@ -114,7 +116,7 @@ def ipmi_flags(bmc):
 @pytest.mark.partners
 def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
     mini, server = lab.machine("mini"), lab.machine("server")
-    with lab.device(OpenSshMachine) as sshd, lab.device(IpmiBmc) as bmc:
+    with lab.device(FreshMachine) as sshd, lab.device(IpmiBmc) as bmc:
         settings = ["wakeOnLan.mac=52:54:00:12:34:56", "ssh.host=127.0.0.1", f"ssh.port={sshd.port}"]
         settings += ["ssh.user=root"]
         flags = [server, *ipmi_flags(bmc), f"--power={mini}:wol+ssh", *(f"--set={text}" for text in settings)]
@@ -131,12 +133,13 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
         assert f"keeps {mini} on until" in failed.stdout
         assert "The pool stays active" in failed.stderr
 
-        (key,) = re.findall(r"ssh-ed25519 \S+(?= homelab-autoscaler)", first)
-        (sshd.folder / "allowed").write_text(f'restrict,command="{sshd.folder}/off.sh" {key}\n')
+        (block,) = re.findall(r"(?ms)^sudo sh .*?(?=^# Enable Wake-on-LAN)", first)
+        sshd.set_up(f"{block}EOF")
         second = lab.init(*flags, stdin=bmc.secrets["password"]).stdout
 
         assert re.search(f"(PASS|WARN)  {mini}: .*logged in", second)
-        assert key in second
+        assert block in second
+        assert [name for name, spec in lab.slots_in_file().items() if "activityCheck" in spec] == [mini]
         assert lab.file.read_text() == written
         assert sshd.commands() == bmc.commands() == []
     assert {lab.cluster.client.get(Node, name, POOLS_NAMESPACE).status.phase for name in (mini, server)} == {"ready"}
@@ -153,8 +156,8 @@ def test_only_machines_that_pass_the_offered_power_test_stop_waiting(lab):
     assert "from Git or with kubectl do not wait" in lab.init(*nodes, *flags, stdin="s3cret").stdout
     select, decline = ("Which nodes", " ".join(nodes)), (f"Test {declined} now", "")
 
-    lab.init_in_terminal(select, ("Apply", ""), (f"Test {tested} now", "y"), decline)
-    screen = lab.init_in_terminal(select, decline)
+    lab.init_in_terminal(select, ("Apply", ""), (f"Test {tested} now", "y"), decline, flags=[NO_CHECK])
+    screen = lab.init_in_terminal(select, decline, flags=[NO_CHECK])
 
     assert lab.claim_sources() == {tested: "Adopt", declined: "Manual"}
     assert re.findall(r"power test (\S+) --yes", screen) == [declined]
@@ -178,6 +181,7 @@ def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
             ("redfish.username", "admin"),
             ("redfish.password", bmc.secrets["password"]),
             ("Watts", ""),
+            ("Keep .* on while", ""),
             ("Apply", ""),
             ("Test .* now", ""),
         )
@@ -270,6 +274,7 @@ def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_acce
         spec = slots[f"{lab.pool}-{number}"]
         drivers = {driver: settings for _, driver, settings in SlotPower.model_validate(spec["power"]).drivers()}
         assert set(drivers) == set(method.split("+"))
+        assert ("activityCheck" in spec) == (method.endswith("+ssh") and method != "ssh+ssh")
         drivers.pop("ssh", None)
         stored = {f"{name}.{key}" for name, one in drivers.items() for key in secrets.get(one.get("secretName"), ())}
         assert stored == set(keys.split())
@@ -328,6 +333,7 @@ def test_terminal_dialogue_asks_for_the_requests_of_http(lab):
         ("http.toggle", "true"),
         ("http.auth", ""),
         ("Watts", ""),
+        ("Keep .* on while", ""),
         ("Apply", "n"),
     )
 
@@ -375,7 +381,7 @@ def test_suspend_gets_the_field_the_sudo_rule_and_the_unit(lab, command):
     power = lab.slots_in_file()[f"{lab.pool}-90"]["power"]
     assert (power.get("sleep"), power["shutdown"]["ssh"]["command"]) == ("restart", "sudo -n systemctl suspend")
     for output in (first, lab.init(*flags).stdout):
-        assert re.search(r"(?s)NOPASSWD: [^\n]* suspend.*enable kubelet-after-sleep", output)
+        assert re.search(r"(?s)NOPASSWD: [^\n]* suspend\n.*enable kubelet-after-sleep", output)
 
 
 @pytest.mark.exhaustive
@@ -396,6 +402,69 @@ def test_first_screen_of_the_web_ui_has_no_unknown_value_after_init(lab):
     parts = re.findall(rf'(?s)id="(?:totals|energy|row/[^"]*{lab.pool}).*?</(?:dl|tr)>', page)
     assert len(parts) == 4
     assert "unknown" not in "".join(parts)
+
+
+@pytest.mark.exhaustive
+def test_later_run_adds_the_activity_check_to_the_file_and_then_to_the_cluster(lab):
+    def spec():
+        return lab.cluster.client.get(Node, node, POOLS_NAMESPACE).spec
+
+    node = f"{lab.pool}-91"
+    assert "homelab-check" not in lab.init(*variant_flags(lab, 91, *VARIANTS[0]), NO_CHECK, "--apply").stdout
+    original, before = lab.file.read_text().replace("  power:", "  # My comment\n  power:"), spec()
+    lab.file.write_text(original)
+
+    elsewhere = lab.init(node, "--file=other.yaml", "--no-apply", "--print-secrets")
+    assert yaml.safe_load(elsewhere.stdout)["metadata"]["name"] == f"{lab.pool}-activity-check"
+    assert "spec:\n  activityCheck:" in elsewhere.stderr
+    assert "not active yet" in lab.init(node, "--set=activityCheck.user=asks").stdout
+    assert spec() == before
+
+    assert "user=asks" in lab.init(node, "--apply").stdout
+    assert spec().activity_check.ssh["user"] == "asks"
+    assert spec().model_copy(update={"activity_check": None}) == before
+    assert re.subn(r"  activityCheck:\n(    .*\n)+", "", lab.file.read_text()) == (original, 1)
+    assert "does not overwrite" in lab.init(node, "--set=activityCheck.user=other", code=2).stderr
+    lab.file.write_text(original)
+    lab.cluster.kubectl("apply", "-f", str(lab.file))
+    assert spec() == before
+
+
+@pytest.mark.exhaustive
+def test_activity_check_needs_its_own_key_and_a_confirmation_to_share_the_user(lab):
+    flags, key = variant_flags(lab, 92, *VARIANTS[0]), asyncssh.generate_private_key("ssh-ed25519")
+    key.write_private_key(lab.folder / "key")
+    copy = {
+        "metadata": {"name": "copy"},
+        "data": Secret.encode({"ssh-privatekey": key.export_private_key("pkcs8-pem")}),
+    }
+    lab.cluster.client.create_json(Secret, copy, POOLS_NAMESPACE)
+    flags += ["--secret-file=ssh.ssh-privatekey=key", "--autoscaling=none", "--watts=9", "--no-apply"]
+
+    for setting, message in (
+        ("secretName=copy", "the check needs its own"),
+        ("user=autoscaler", "allowSharedUser=true"),
+        ("port=70000", "spec.activityCheck.ssh.port"),
+    ):
+        assert message in lab.init(*flags, f"--set=activityCheck.{setting}", code=2).stderr
+    assert not lab.file.exists()
+
+    flags.append("--set=activityCheck.user=autoscaler")
+    lab.init_in_terminal(("Suspend", "n"), ("Share the user", "y"), ("Press", ""), flags=flags)
+    assert lab.slots_in_file()[f"{lab.pool}-92"]["activityCheck"]["ssh"]["allowSharedUser"]
+
+
+@pytest.mark.partners
+@pytest.mark.exhaustive
+def test_machine_with_another_driver_gets_the_activity_check_on_request(lab):
+    node = lab.machine("m")
+    with lab.device(OpenSshMachine) as sshd:
+        address = ["--set=activityCheck.host=127.0.0.1", f"--set=activityCheck.port={sshd.port}"]
+        output = lab.init(node, *plug_flags(lab.pool), "--activity-check", *address, "--apply").stdout
+
+    assert re.findall("(?m)^user=(.*)", output) == ["homelab-check"]
+    check = lab.cluster.client.get(Node, node, POOLS_NAMESPACE).spec.activity_check
+    assert check.ssh["hostKey"] in sshd.settings()["hostKey"]
 
 
 def plug_flags(address):

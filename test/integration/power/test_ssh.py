@@ -2,12 +2,11 @@
 
 import asyncssh
 import pytest
-from devices.http import Redfish, Shelly
+from devices.http import Shelly
 from devices.openssh import DropbearMachine, OpenSshMachine
 from devices.ssh import SshMachine
 from driver_pages import PageCommand, PageSlot
 
-from homelab_autoscaler.install.machine_setup import ssh_commands
 from homelab_autoscaler.power.driver import DeviceState
 from homelab_autoscaler.power.drivers.ssh import SshDriver
 from homelab_autoscaler.power.evidence import Evidence
@@ -39,23 +38,8 @@ eval "$SSH_ORIGINAL_COMMAND"
 """
 """The test driver of virsh forgets changes when it exits, so a file keeps the state: 1 is running, 5 is shut off."""
 DENIED = "Call to PowerOff failed: Access denied"
-NAMED_INHIBITOR = """Operation inhibited by "backup" (PID 7 "systemd-inhibit", user root), reason is "busy".
-Please retry operation after closing inhibitors and logging out other users.
-Alternatively, ignore inhibitors and users with 'systemctl poweroff -i'."""
+BLOCKED = "Blocked by an inhibitor."
 SUSPEND = "sudo -n systemctl suspend"
-HARMLESS_INHIBITORS = (
-    ("shutdown:sleep", "kubelet", "block", "delay"),
-    ("handle-power-key:handle-lid-switch:idle", "shutdown", "sleep", "block"),
-    ("shutdown:sleep", "editor", "does not apply to root", "block-weak"),
-)
-APT, PLAYER = ("shutdown", "APT", "installing packages", "block"), ("sleep:idle", "player", "playing", "block")
-KEY_COMMANDS_OF_0_3_0 = {
-    "": "case $SSH_ORIGINAL_COMMAND in *set?--?systemctl?poweroff*) exec systemctl poweroff;; esac; "
-    "echo This key can only power off.",
-    SUSPEND: r"printf %s \"$SSH_ORIGINAL_COMMAND\" | sha256sum | grep -qsxFf - .ssh/homelab-autoscaler-commands && "
-    r"exec $SHELL -c \"$SSH_ORIGINAL_COMMAND\"; "
-    "echo This key cannot run this command. Run homelab-autoscaler init again to allow it.",
-}
 
 
 def exiting_with(status, stderr="halt: failed"):
@@ -144,14 +128,14 @@ def test_command_for_which_sudo_needs_a_password_stops_the_sequence(runner, tmp_
         ("", 127, "sh: 1: exec: sudo: not found", ExitCode.REJECTED),
         (SUSPEND, 1, "Call to Suspend failed: Sleep verb 'suspend' is disabled by config", ExitCode.REJECTED),
         ("", 1, "Call to PowerOff failed: Operation denied due to active block inhibitor", ExitCode.INHIBITED),
-        ("systemctl poweroff --check-inhibitors=yes", 1, NAMED_INHIBITOR, ExitCode.INHIBITED),
-        ("", 1, NAMED_INHIBITOR.replace("busy", "D-Bus connection terminated"), ExitCode.INHIBITED),
-        ("", None, NAMED_INHIBITOR, ExitCode.UNCONFIRMED),
+        ("", 75, BLOCKED, ExitCode.INHIBITED),
+        ("", 75, "forced script: mail was not sent", ExitCode.UNCONFIRMED),
+        ("", None, BLOCKED, ExitCode.UNCONFIRMED),
         (SUSPEND, 1, "Call to Suspend failed: Connection timed out", ExitCode.UNCONFIRMED),
         ("", 1, "Call to PowerOff failed: Action poweroff already in progress", ExitCode.UNCONFIRMED),
         ("", 1, f"{DENIED}\nforced script: trying again in the background", ExitCode.UNCONFIRMED),
         ("", 127, "forced script: notify: not found", ExitCode.UNCONFIRMED),
-        ("shutdown +1; systemctl poweroff", 1, NAMED_INHIBITOR, ExitCode.UNCONFIRMED),
+        ("shutdown +1; systemctl poweroff", 75, BLOCKED, ExitCode.UNCONFIRMED),
         ("systemctl poweroff\nsystemctl suspend", 1, DENIED, ExitCode.UNCONFIRMED),
         ("systemctl poweroff && ./notify", 126, "sh: 1: ./notify: Permission denied", ExitCode.UNCONFIRMED),
         ("systemctl poweroff; sudo sync", 127, "sh: 1: sudo: not found", ExitCode.UNCONFIRMED),
@@ -163,91 +147,13 @@ def test_only_a_known_refusal_of_a_known_command_is_a_proof(runner, tmp_path, co
 
 
 def test_inhibitor_proves_nothing_after_an_earlier_step_sent_a_command(runner, tmp_path):
-    with exiting_with(0)(tmp_path) as first, exiting_with(1, NAMED_INHIBITOR)(tmp_path) as host:
+    with exiting_with(0)(tmp_path) as first, exiting_with(75, BLOCKED)(tmp_path) as host:
         other_host = first.settings() | {"otherHost": True, "command": "stop", "secretName": "first"}
         request = PowerRequest(
             PowerAction.OFF, (DriverStep("ssh", other_host), DriverStep("ssh", host.settings())), 180
         )
         assert runner.run(request, [], {"first": first.secrets, "device": host.secrets}) is ExitCode.UNCONFIRMED
-    assert "(backup: busy)" in runner.messages[-1]
-
-
-def test_denied_command_stops_the_sequence_even_if_the_key_ignores_the_retry(runner, tmp_path):
-    class IgnoringOtherCommands(SshMachine):
-        async def _run(self, process):
-            process.stderr.write(DENIED)
-            process.exit(int(process.command == SUSPEND))
-
-    with IgnoringOtherCommands(tmp_path) as host, Redfish(tmp_path) as bmc:
-        bmc.machine.on = True
-        steps = DriverStep("ssh", host.settings() | {"command": SUSPEND}), DriverStep("redfish", bmc.settings())
-        code = runner.run(PowerRequest(PowerAction.OFF, steps, 180), [], {"device": host.secrets | bmc.secrets})
-        assert (code, bmc.commands()) == (ExitCode.UNCONFIRMED, [])
-
-
-def test_text_of_an_inhibitor_is_filtered_and_shortened(runner, tmp_path):
-    stderr = NAMED_INHIBITOR.replace("busy", "\x1b[2J <b>x</b> @everyone " + "very " * 200)
-    with exiting_with(1, stderr)(tmp_path) as host:
-        assert runner.switch(host, PowerAction.OFF) is ExitCode.INHIBITED
-    assert set(runner.messages[-1]).isdisjoint("\x1b<@")
-    assert len(runner.messages[-1]) < 200
-
-
-@pytest.mark.partners
-@pytest.mark.parametrize("key", ["from init", pytest.param("unrestricted", marks=pytest.mark.exhaustive)])
-@pytest.mark.parametrize(
-    ("command", "unrelated", "text"),
-    [("", PLAYER, "shutdown (APT: installing packages)"), (SUSPEND, APT, "sleep (player: playing)")],
-)
-def test_only_an_inhibitor_that_blocks_the_action_is_reported(runner, tmp_path, key, command, unrelated, text):
-    with OpenSshMachine(tmp_path, forced_by=None) as host:
-        if key == "from init":
-            host.set_up(ssh_commands({"command": command}, (tmp_path / "user.pub").read_text().strip()))
-        host.deny_commands(*HARMLESS_INHIBITORS, unrelated)
-        assert runner.switch(host, PowerAction.OFF, command=command) is ExitCode.REJECTED, runner.messages
-        host.deny_commands(*HARMLESS_INHIBITORS, APT, PLAYER)
-        assert runner.switch(host, PowerAction.OFF, command=command) is ExitCode.INHIBITED, runner.messages
-        assert runner.messages[-1] == f"ssh: a systemd inhibitor blocks {text}"
-        host.machine.rejects_commands = True  # An inhibitor must not hide a broken sudo rule.
-        assert runner.switch(host, PowerAction.OFF, command=command) is ExitCode.REJECTED, runner.messages
-
-
-@pytest.mark.partners
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("command", KEY_COMMANDS_OF_0_3_0)
-def test_key_from_0_3_0_powers_off_and_init_replaces_only_its_line(runner, tmp_path, command):
-    with OpenSshMachine(tmp_path, forced_by=None) as host:
-        options = f"""restrict,command="sh -c '{KEY_COMMANDS_OF_0_3_0[command]} >&2; exit 126'\""""
-        other, key = ((tmp_path / f"{name}.pub").read_text().strip() for name in ("other", "user"))
-        old_lines = [f"{options} {other}", f"{options} {key}", other]
-        (tmp_path / "old").write_text("\n".join(old_lines))
-        setup = ssh_commands({"command": command}, key)
-        downgrade = f"{setup}cp /mnt/old .ssh/authorized_keys"
-        host.set_up(downgrade)
-        host.deny_commands(APT, PLAYER)
-        assert runner.switch(host, PowerAction.OFF, command=command) is ExitCode.REJECTED
-        assert "To let this key report inhibitors" in runner.messages[-1]
-
-        assert host.set_up(setup) == ""
-        first, _, last = (tmp_path / "allowed").read_text().splitlines()
-        assert [first, last] == old_lines[::2]
-        assert runner.switch(host, PowerAction.OFF, command=command) is ExitCode.INHIBITED, runner.messages
-
-        host.set_up(downgrade)
-        (tmp_path / "denies_commands").unlink()
-        assert (runner.switch(host, PowerAction.OFF, command=command), host.commands()) == (ExitCode.DONE, ["off"])
-
-
-@pytest.mark.partners
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("command", "result"), [("", (ExitCode.REJECTED, [])), (SUSPEND, (ExitCode.UNCONFIRMED, ["off"]))]
-)
-def test_forced_command_that_is_denied_only_once_never_runs_unnoticed(runner, tmp_path, command, result):
-    with OpenSshMachine(tmp_path, forced_by="sshd_config") as host:
-        host.run_instead(f"if mkdir once; then echo '{DENIED}' >&2; exit 1; fi; echo off >> ledger")
-        host.machine.ignores_commands = True
-        assert (runner.switch(host, PowerAction.OFF, command=command), host.commands()) == result
+    assert "inhibitor blocks shutdown" in runner.messages[-1]
 
 
 @pytest.mark.partners
@@ -297,7 +203,9 @@ def test_documented_login_and_suspend_slot_work(runner, tmp_path):
         (tmp_path / "ledger").unlink()
         slot = PageSlot("sleep.md", "desk-6")
         assert slot.run(runner, PowerAction.OFF, host, replace={"autoscaler": "root"}) is ExitCode.DONE, runner.messages
-    assert (tmp_path / "asked").read_text().splitlines() == ["true", "sudo -n systemctl suspend"]
+    login, shutdown = (tmp_path / "asked").read_text().splitlines()
+    assert login == "true"
+    assert shutdown.endswith(f"exec {SUSPEND}'")
 
 
 @pytest.mark.partners

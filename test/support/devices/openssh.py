@@ -13,7 +13,8 @@ _SCRIPT = """#!/bin/sh
 # Stands in for systemctl. As a forced command, it runs instead of the requested command.
 cd /mnt || exit 1
 if [ -e rejects_commands ]; then echo "sudo: a password is required" >&2; exit 1; fi
-if [ -e denies_commands ]; then echo "Call to PowerOff failed: Access denied" >&2; exit 1; fi
+if echo "$*" | grep -qsxEf denied 2>/dev/null; then echo "Call to PowerOff failed: Access denied" >&2; exit 1; fi
+echo "$*" >> arguments
 echo off >> ledger
 echo "$SSH_ORIGINAL_COMMAND" >> asked
 [ -e ignores_commands ] || kill "$(cat pid)"
@@ -22,7 +23,7 @@ _ISOLATE = """
 mount --bind "$1" /mnt
 mount -t tmpfs -o mode=755 none /usr/local/bin
 cp /mnt/off.sh /usr/local/bin/systemctl
-echo 'cat /mnt/inhibitors' | install /dev/stdin /usr/local/bin/busctl
+echo 'for member; do :; done; cat /mnt/$member' | install /dev/stdin /usr/local/bin/busctl
 mount -t tmpfs -o mode=755 none /etc/sudoers.d
 install -m 440 /mnt/sudoers /etc/sudoers.d/test
 sed '/^nobody:/s|[^:]*$|/bin/sh|' /etc/passwd > /mnt/passwd
@@ -97,11 +98,14 @@ class OpenSshMachine(Device):
         """Replace the shell script that runs for each command. It starts in the test's folder."""
         (self.folder / "off.sh").write_text(f"#!/bin/sh\ncd /mnt\n{script}\n")
 
-    def deny_commands(self, *inhibitors):
-        """Refuse as systemd 257 does, and let busctl list the inhibitors, each as (what, who, why, mode)."""
-        (self.folder / "denies_commands").touch()
+    def inhibit(self, *inhibitors, systemd="252"):
+        """Let busctl list the inhibitors, each as (what, who, why, mode), and deny what that systemd would deny."""
+        denied = {"252": "", "257": "poweroff|suspend", "257 without polkit": "(poweroff|suspend).*"}
+        (self.folder / "denied").write_text(denied[systemd])
         reply = {"type": "a(ssssuu)", "data": [[[*inhibitor, 0, 7] for inhibitor in inhibitors]]}
-        (self.folder / "inhibitors").write_text(json.dumps(reply, separators=(",", ":")) + "\n")
+        (self.folder / "ListInhibitors").write_text(json.dumps(reply, separators=(",", ":")) + "\n")
+        blocked = ":".join(what for what, _, _, mode in inhibitors if mode == "block")
+        (self.folder / "BlockInhibited").write_text(f's "{blocked}"\n')
 
     def set_up(self, script):
         """Run a script with a temporary home directory for root, use the keys it authorizes, and return its output."""
@@ -117,6 +121,32 @@ class OpenSshMachine(Device):
     def _drop_connections_after_exit(self):
         self._server.wait()
         self._dead_port = UnresponsivePort(self.port)
+
+
+class FreshMachine(OpenSshMachine):
+    """A machine with its own accounts and sudo rules, on which the whole block from `init` can run."""
+
+    _start = """
+    for folder in /home /root /usr/local/sbin /var/log; do mount -t tmpfs -o mode=755 none $folder; done
+    cp -a /etc /home/.etc
+    mount --bind /home/.etc /etc
+    ln -sf /mnt/sshd_config /etc/ssh/sshd_config
+    sed -i '/^AuthorizedKeysFile/d; /^StrictModes/d' /mnt/sshd_config
+    exec /usr/sbin/sshd -D -e
+    """
+
+    def __init__(self, folder):
+        super().__init__(folder, forced_by=None)
+
+    def set_up(self, script, code=0):
+        """Run a script as root, and return its output."""
+        command = ["nsenter", "--mount", f"--target={(self.folder / 'pid').read_text().strip()}", "sh", "-e"]
+        done = subprocess.run(command, input=script, capture_output=True, text=True, check=False)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done.stdout
+
+    def public_key(self, name="user"):
+        return (self.folder / f"{name}.pub").read_text().strip()
 
 
 class DropbearMachine(OpenSshMachine):

@@ -3,8 +3,11 @@
 import io
 from types import SimpleNamespace
 
+import pytest
+
 from homelab_autoscaler.cli.init.answers import Terminal, convert
 from homelab_autoscaler.cli.init.settings import DeviceForm, Session
+from homelab_autoscaler.cli.yaml_files import add_to_spec
 
 
 def test_state_values_stay_text_without_quotes():
@@ -22,3 +25,18 @@ def test_invalid_answer_repeats_only_its_question(monkeypatch, capsys):
 
     assert (settings["profile"], settings["group"], settings["outlet"]) == ("poe", 2, 3)
     assert "must be one of apc" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("kind: A\nspec: # x\n\n # y\n    a: 1\n---\n", "kind: A\nspec: # x\n    b: 2\n\n # y\n    a: 1\n---\n"),
+        ("spec:\r\n  a: 1\r\nkind: A", "spec:\r\n  b: 2\r\n  a: 1\r\nkind: A"),
+        ("kind: A\nspec: {a: 1}\n---\nkind: B\nspec:\n  a: 1\n", None),
+        ("kind: A\nspec:\n  {a: 1}\n", None),
+        ("kind: A\nspec:\n  b: null\n", None),
+        ("kind: B\nspec:\n  a: 1\n", None),
+    ],
+)
+def test_field_is_added_to_a_file_only_if_nothing_else_changes(text, expected):
+    assert add_to_spec(text, lambda body: body["kind"] == "A", {"b": 2}) == expected
