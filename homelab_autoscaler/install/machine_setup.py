@@ -14,6 +14,7 @@ import textwrap
 from importlib import resources
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.power.activity import SCRIPT_PATH
 from homelab_autoscaler.power.ssh_commands import (
     KEY_LACKS_COMMAND,
     KEY_ONLY_POWERS_OFF,
@@ -70,7 +71,6 @@ WantedBy=$targets
 UNIT
 systemctl --quiet enable kubelet-after-sleep.service
 """
-_CHECK_SCRIPT: Final = "/usr/local/sbin/homelab-activity-check"
 _CHECK_ARGUMENTS: Final = ("", "--sleep", "--ignore-logins", "--sleep --ignore-logins")
 _INSPECT_SSHD: Final = """\
 sshd_has() { sshd -T -C "user=$user,host=,addr=" 2>/dev/null | grep -qE "^$1"; }
@@ -135,10 +135,10 @@ def activity_check_commands(user: str, public_key: str) -> str:
     commands = f"# Let the operator ask whether the machine is in use, with another key.\n{_create_user(user)}"
     commands += _INSPECT_SSHD
     sudo = "" if user == "root" else SUDO
-    allowed = [f"{sudo}{_CHECK_SCRIPT} {arguments}".strip() for arguments in _CHECK_ARGUMENTS]
+    allowed = [f"{sudo}{SCRIPT_PATH} {arguments}".strip() for arguments in _CHECK_ARGUMENTS]
     dispatch = f"case $SSH_ORIGINAL_COMMAND in {_exact_case(allowed)} esac"
     commands += _install_check_script() + _authorize(public_key, dispatch, KEY_LACKS_COMMAND)
-    return commands + (_sudo_rules("homelab-check", _CHECK_SCRIPT, _CHECK_ARGUMENTS) if sudo else "")
+    return commands + (_sudo_rules("homelab-check", SCRIPT_PATH, _CHECK_ARGUMENTS) if sudo else "")
 
 
 def _install_check_script() -> str:
@@ -146,7 +146,7 @@ def _install_check_script() -> str:
     script = resources.files(__package__).joinpath("homelab-activity-check").read_bytes()
     return f"""\
 # The data below is a compressed shell script. This block only saves it, so that you can read it first.
-script={_CHECK_SCRIPT}
+script={SCRIPT_PATH}
 mkdir -p -m 755 /usr/local/sbin /etc/homelab-autoscaler /etc/homelab-autoscaler/activity.d
 base64 -d <<'DATA' | gzip -d >"$script.new" || {{ echo 'The pasted text is damaged. Copy it again.'; exit 1; }}
 {textwrap.fill(base64.b64encode(gzip.compress(script, mtime=0)).decode(), 120)}
