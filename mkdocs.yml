@@ -139,6 +139,7 @@ nav:
   - Design:
       - design/index.md
       - design/claims.md
+      - design/activity.md
       - design/decision-table.md
       - design/decision-rules.md
       - design/state-machine.md

@@ -104,9 +104,10 @@ ANNOTATION_POWER_TEST_PASSED: Final = f"{GROUP}/power-test-passed"
 ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 """On a slot or claim, set to its UID: stop waiting for the power-off. The machine may stay on."""
 ANNOTATION_FORCE_DRAIN: Final = f"{GROUP}/force-drain"
-"""Set by `unclaim --force`: delete the pods that cannot be evicted, and do not wait for the drain timeout.
+"""Set by `unclaim --force`: ignore use and inhibitors, and delete the pods that cannot be evicted at once.
 
-On a claim, the value is `true`. On a slot without a claim, it is the name of the current shutdown's Job.
+On a claim, the value is `true`. On a slot without a claim, it is the name of the current shutdown's Job, or the
+`dueSince` of its `activity-record`.
 """
 
 # Annotations on NodeReclaims

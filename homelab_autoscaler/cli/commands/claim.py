@@ -198,7 +198,9 @@ def unclaim(
     ] = None,
     force: Annotated[
         bool,
-        typer.Option("--force", help="Power off even a needed machine, and delete pods past a PodDisruptionBudget."),
+        typer.Option(
+            "--force", help="Power off even a machine that is needed or in use, and ignore PodDisruptionBudgets."
+        ),
     ] = False,
     _yes: Annotated[bool, typer.Option("--yes", "-y", hidden=True)] = False,  # Existing scripts pass it.
     wait: Annotated[

@@ -539,7 +539,8 @@ class Init:
             if has_passed_test(slot) or not terminal.confirm(question, default=False):
                 continue
             try:
-                PowerCycleRunner(client, clock, read_settings(flag_values={}), slot, terminal.print).run(confirmed=True)
+                runner = PowerCycleRunner(client, clock, read_settings(flag_values={}), slot, terminal.print)
+                runner.run(confirmed=True, confirm=lambda text: terminal.confirm(text, default=False))
             except CommandError as error:
                 terminal.print(f"FAIL  {slot.name}: {as_invoked(str(error))}")
                 failed.append(slot.name)

@@ -1,5 +1,6 @@
 """A machine stays on while its activity check does not report idle, and is powered off afterwards."""
 
+from dataclasses import replace
 from datetime import timedelta
 from types import SimpleNamespace
 
@@ -8,6 +9,7 @@ from virtual.activity import ACTIVITY_CHECK
 from virtual.autoscaler import VirtualAutoscaler
 from virtual.cluster import NAMESPACE
 from virtual.drivers import power_request_of, redfish_slot_spec
+from virtual.metrics import MetricsProbe
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, UPS_SPEC
 
@@ -16,11 +18,17 @@ from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.actions import claims, keep_offs
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.power_probe import probe_in_all_namespaces
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
+from homelab_autoscaler.doctor import devices
+from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.views.explain.slot import explain_slot
+from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
+from homelab_autoscaler.views.text import CommandBuilder
 from homelab_simulation.autoscaler.options import AutoscalerOptions
 
 pytestmark = pytest.mark.faults
@@ -364,8 +372,56 @@ def test_cluster_autoscaler_uses_a_machine_in_use_that_it_has_scaled_down(cluste
     assert shutdown_count(cluster) == 0
 
 
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("cause", [idle_timeout, keep_off])
+def test_views_and_metrics_show_the_reason(cluster, use, cause):
+    use.program = f"{RSYNC}; <img> \x1b[2J"
+    cause(cluster)
+    wait_for_reason(cluster)
+    (machine,) = group_by_slot(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock))
+    explanation = explain_slot(machine.slot_snapshot(cluster.settings), cluster.settings, CommandBuilder())
+    assert explanation.summary.endswith(f"In use: {RSYNC}.")
+    assert "unclaim m --force" in str(explanation.actions)
+    assert list(MetricsProbe(cluster)["slot_in_use_since_timestamp_seconds"]) == ["pool m InUse"]
+
+
+@pytest.mark.exhaustive
+def test_doctor_runs_the_checks_of_running_machines_and_warns_about_an_owner_without_one(cluster, use):
+    boot(cluster, SCRIPTS, Call.MANUAL)
+    cluster.add_machine("off", slot={"activityCheck": ACTIVITY_CHECK, "killIfCommands": ["steam"]})
+    cluster.add_machine("pc", slot={"killIfCommands": ["steam"]})
+    state = read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,), None))
+    for use.output, status in (("idle", "PASS"), ("nonsense", "FAIL")):
+        slots = devices.slots_to_ask(state)
+        probes = probe_in_all_namespaces(cluster.client, cli_clock(cluster), slots, request_prefix="activity-")
+        findings = devices.check_activity(replace(state, activity_probes=probes))
+        assert [(entry.subject, entry.status) for entry in findings] == [("m", status), ("pc", "WARN")]
+
+
+@pytest.mark.exhaustive
+def test_owner_who_reboots_from_another_system_during_a_wake_keeps_the_machine(cluster, use):
+    add_machine(cluster, {"killIfCommands": ["steam"]})
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.press_power_button()
+    create_pending_pod(cluster.client, "work")
+    cluster.run(600)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    use.login = "alice has a graphical session"
+    cluster.run(60)
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    cluster.run(900)
+    wait_for_reason(cluster, use.login)
+    assert shutdown_count(cluster) == 0
+
+
+def cli_clock(cluster):
+    return SimpleNamespace(now=cluster.clock.now, monotonic=cluster.clock.monotonic, sleep=cluster.run)
+
+
 def power_test(cluster, confirm):
-    clock = SimpleNamespace(now=cluster.clock.now, monotonic=cluster.clock.monotonic, sleep=cluster.run)
+    clock = cli_clock(cluster)
     PowerCycleRunner(cluster.client, clock, cluster.settings, cluster.slot()).run(confirmed=True, confirm=confirm)
 
 
