@@ -30,7 +30,7 @@ SHUTDOWN_HOOK = "/usr/lib/systemd/system-shutdown/e2e"
 KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 RESET_GUEST = f"""
 rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /run/wake-on /var/lib/e2e-volume {SHUTDOWN_HOOK}
-rm -rf /home/homelab-check/.ssh /var/lib/systemd/linger/alice
+rm -rf /home/homelab-check/.ssh /etc/sudoers.d/homelab-check /var/lib/systemd/linger/alice
 rm -f /etc/systemd/system/*.wants/kubelet-after-sleep* /etc/systemd/system/*.wants/wake-on-lan*
 systemctl stop 'e2e-rsync*'
 pkill -KILL --full '^(/usr/bin/sleep|sleep|/var/tmp/e2e-game) 1d' || true
@@ -168,8 +168,10 @@ def start_graphical_session(guest, session_class):
     """Register a session of alice with logind, as a display manager does, and return its ID."""
     unit = f"e2e-{session_class}"
     session = f"-p User=alice -p PAMName=e2e -E XDG_SESSION_TYPE=wayland -E XDG_SESSION_CLASS={session_class}"
-    guest.run(f"systemd-run --collect --unit={unit} --service-type=exec {session} sleep 1d")
-    cgroup = guest.run(f"cat /proc/$(systemctl show --value -p MainPID {unit})/cgroup")
+    guest.run(f"systemd-run --collect --unit={unit} {session} sleep 1d")
+    pid = guest.run(f"systemctl show --value -p MainPID {unit}").strip()
+    wait_for_value(guest.cluster, lambda: guest.run(f"cat /proc/{pid}/comm"), "sleep\n")
+    cgroup = guest.run(f"cat /proc/{pid}/cgroup")
     assert "session-" in cgroup, guest.run("journalctl --lines=50")
     return re.search(r"session-(\w+)", cgroup)[1]
 
@@ -314,7 +316,7 @@ def test_activity_check_keeps_the_machine_on_until_use_ends_or_is_overridden(
     with logged_in(guest):  # Force comes first, because the claim from init is never released as idle.
         start_inhibitor(guest, "backup")
         wait_for_answer(guest, f"in use: backup inhibits shutdown; {LOGIN}")
-        installation.command("unclaim", guest.name, "--force", "--yes")
+        installation.command("unclaim", guest.name, "--force")
         assert wait_until_off(pool, guest) == "shutdown"
 
     wake_with_pod(guest, workload)

@@ -388,9 +388,9 @@ def test_failing_tool_is_unknown_unless_it_is_unused_or_ignored(machine):
 
 
 def test_hung_check_is_killed_and_does_not_hide_use(machine):
-    machine.run(f"sed -i s/^TIME_LIMIT=.*/TIME_LIMIT=2/ {CHECK}")
+    machine.run(f"sed -i s/^TIME_LIMIT=.*/TIME_LIMIT=3/ {CHECK}")
     machine.write(f"{DROP_INS}/hang", "trap '' TERM; sleep 1d")
-    assert machine.answer().startswith(f"unknown: the check {DROP_INS}/hang took more than 2 seconds.")
+    assert machine.answer().startswith(f"unknown: the check {DROP_INS}/hang took more than 3 seconds.")
     machine.until("! pgrep -x sleep")
     machine.write(f"{DROP_INS}/stream", "echo in use: a film is playing")
     assert machine.answer() == "in use: a film is playing"
