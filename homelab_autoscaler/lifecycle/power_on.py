@@ -1,16 +1,16 @@
 """Determines who powered a machine on, and whether it therefore stays on when no claim requests it.
 
-`current_record` applies the evidence in a snapshot to the slot's stored record. The slot controller stores the result,
-and the guards use it even before it is stored. All functions here are pure. See docs/design/powered-on.md.
+`RULES` is the table, and `current_record` applies it to the slot's stored record. The slot controller stores the
+result, and the guards use it even before it is stored. All functions here are pure. See docs/design/powered-on.md.
 
 A machine that is powered on *manually* is one that the operator did not power on.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.meta import format_time
@@ -29,9 +29,11 @@ from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.core import CoreNode, Job
+    from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -39,35 +41,226 @@ _IMMEDIATE_RESTART_LIMIT: Final = 2
 """A machine that comes straight back after this many shutdowns in a row is assumed to power on by itself."""
 
 
-# Who powered the machine on
+@dataclass(frozen=True, slots=True)
+class _Facts:
+    """The input of a rule. `record` includes the results of earlier rules."""
+
+    snapshot: SlotSnapshot
+    record: PowerOnRecord
+    settings: Settings
+
+    @property
+    def claim(self) -> NodeClaim | None:
+        return self.snapshot.owning_claim
+
+    @property
+    def serving_claim_uid(self) -> str:
+        claim = self.claim
+        return claim.uid if claim is not None and claim.wants_machine and claim.committed else ""
+
+
+# The table's evidence
+
+
+def _was_startup_cancelled(facts: _Facts) -> bool:
+    uid = facts.record.startup_claim_uid
+    pending = PendingShutdown.read(facts.snapshot.slot) if uid else None
+    return pending is not None and pending.cancelled and pending.claim_uid == uid
+
+
+def _came_on(facts: _Facts) -> bool:
+    return has_come_on(facts.snapshot, facts.record)
+
+
+def _came_on_before_startup(facts: _Facts) -> bool:
+    snapshot, record = facts.snapshot, facts.record
+    claim = next((claim for claim in snapshot.claims if claim.uid == record.startup_claim_uid), None)
+    if claim is None or claim.status.power_requested_at is not None:
+        return False
+    return startup_job(snapshot, record) is None and _came_on(facts)
+
+
+def _came_on_after_release(facts: _Facts) -> bool:
+    claim = facts.claim
+    if claim is None or claim.wants_machine or claim.status.shutdown_job_name:
+        return False
+    return facts.record.claim_uid == claim.uid and _came_on(facts)
+
+
+def _booted_after_failed_shutdown(facts: _Facts) -> bool:
+    """A Job can fail although its command took effect."""
+    claim, node, shutdown = facts.claim, facts.snapshot.node, facts.snapshot.shutdown_record
+    if node is None or claim is None or claim.wants_machine or not claim.status.shutdown_job_name:
+        return False
+    if not _has_owner(facts) or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
+        return False
+    return facts.record.previous_boot_id not in {"", _boot(node)} and _came_on(facts)
+
+
+def _still_runs_for_claim(facts: _Facts) -> bool:
+    """The machine ignored its shutdown, and a new claim uses it."""
+    return facts.serving_claim_uid != "" and facts.snapshot.is_kubelet_running
+
+
+def _stopped_without_claim(facts: _Facts) -> bool:
+    if facts.claim is not None:
+        return False
+    inputs = facts.snapshot.decision_input()
+    return inputs.off_confirmed and not inputs.shutdown_pending and inputs.unrecorded_operation is None
+
+
+def _stopped_for_too_long(facts: _Facts) -> bool:
+    """A claim's machine is not just booting, and no operation is left that would record its own result."""
+    snapshot, claim = facts.snapshot, facts.claim
+    if claim is None or snapshot.unrecorded_operation() is not None:
+        return False
+    if not claim.wants_machine:
+        return missing_kubelet.is_overdue(snapshot, facts.settings)
+    deadline = reboot_deadline(snapshot, facts.settings)
+    return deadline is not None and snapshot.now >= deadline
+
+
+def _is_power_off_requested(facts: _Facts) -> bool:
+    """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
+    snapshot, record, claim = facts.snapshot, facts.record, facts.claim
+    if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
+        return True
+    if snapshot.is_reclaimed or (claim is not None and claim.wants_machine):
+        return False
+    if claim is None:
+        is_forced = snapshot.shutdown_record.in_progress and snapshot.takeover.is_forced
+        return is_forced or _was_force_deleted(snapshot, record.claim_uid)
+    deleted_at = claim.metadata.deletion_timestamp
+    is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
+    if not snapshot.has_pending_shutdown and not is_deleted_since_power_on:
+        return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
+    reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
+    has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
+    is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
+    return is_time_up or is_power_off_demanded(snapshot)
+
+
+def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
+    """Return whether a claim that requested the machine has vanished. Only a user removes such a claim's finalizer."""
+    pending, created = snapshot.orphaned_shutdown, snapshot.slot.metadata.creation_timestamp
+    if not claim_uid or pending is None or any(claim.uid == claim_uid for claim in snapshot.claims):
+        return False
+    # Annotations that are older than their slot were restored from a backup that did not include the claim.
+    return pending.pending_since is not None and created is not None and pending.pending_since >= created
+
+
+def _is_power_off_taken_back(facts: _Facts) -> bool:
+    snapshot, claim = facts.snapshot, facts.claim
+    if facts.record.overrides is None or claim is None or not claim.active or not snapshot.is_kubelet_running:
+        return False
+    is_requested = _is_power_off_requested(replace(facts, record=_manual_again(facts)))
+    return not is_requested and snapshot.takeover.stage is not Stage.MAYBE_SENT
+
+
+def _has_owner(facts: _Facts) -> bool:
+    return facts.snapshot.is_reclaimable
+
+
+# The table's results
+
+
+def _never_started(facts: _Facts) -> PowerOnRecord:
+    return replace(facts.record, state=PowerOnState.OFF, startup_claim_uid="")
+
+
+def _on_manually(facts: _Facts) -> PowerOnRecord:
+    return manual_record(facts.snapshot, facts.record, facts.settings)
+
+
+def _on_by_operator(facts: _Facts) -> PowerOnRecord:
+    restarts = facts.record.immediate_restarts
+    return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(facts.snapshot), immediate_restarts=restarts)
+
+
+def _on_by_owner(facts: _Facts) -> PowerOnRecord:
+    return replace(facts.record, state=PowerOnState.BY_OWNER)
+
+
+def _off(facts: _Facts) -> PowerOnRecord:
+    return PowerOnRecord(PowerOnState.OFF, _now(facts.snapshot))
+
+
+def _lost(facts: _Facts) -> PowerOnRecord:
+    return PowerOnRecord(PowerOnState.LOST, _now(facts.snapshot))
+
+
+def _overridden(facts: _Facts) -> PowerOnRecord:
+    return replace(_on_by_operator(facts), since=facts.record.since, overrides=facts.record.state)
+
+
+def _manual_again(facts: _Facts) -> PowerOnRecord:
+    assert facts.record.overrides is not None
+    return replace(facts.record, state=facts.record.overrides, overrides=None, had_owner=False)
+
+
+# The table
+
+
+class Rule(NamedTuple):
+    """In one of these states, this evidence leads to this record."""
+
+    states: set[PowerOnState]
+    evidence: Callable[[_Facts], bool]
+    result: Callable[[_Facts], PowerOnRecord]
+
+
+_OPERATOR: Final = {PowerOnState.BY_OPERATOR}
+_MANUAL: Final = {PowerOnState.BY_OWNER, PowerOnState.BY_USER}
+_OFF: Final = {PowerOnState.SHUT_DOWN, PowerOnState.LOST, PowerOnState.OFF}
+_ANY: Final = set(PowerOnState)
+
+# fmt: off
+RULES: Final = (
+    (  # Did the operator's startup take place?
+        Rule(_ANY,      _was_startup_cancelled,        _never_started),
+    ),
+    (  # Has the machine come on or gone off?
+        Rule(_OFF,      _came_on,                      _on_manually),
+        Rule(_OFF,      _still_runs_for_claim,         _on_by_operator),
+        Rule(_OPERATOR, _came_on_before_startup,       _on_manually),
+        Rule(_OPERATOR, _came_on_after_release,        _on_manually),
+        Rule(_OPERATOR, _booted_after_failed_shutdown, _on_manually),
+        Rule(_OPERATOR, _stopped_without_claim,        _lost),
+        Rule(_OPERATOR, _stopped_for_too_long,         _lost),
+        Rule(_MANUAL,   _stopped_without_claim,        _off),
+    ),
+    (  # Does a request to power off override a manual power-on?
+        Rule(_MANUAL,   _is_power_off_requested,       _overridden),
+        Rule(_ANY,      _is_power_off_taken_back,      _manual_again),
+    ),
+    (  # Is there an owner? No rule undoes this, because `killIfCommands` disappears with a deleted schedule.
+        Rule(_MANUAL,   _has_owner,                    _on_by_owner),
+    ),
+)
+"""The groups apply in order. In each group, only the first matching rule applies."""
+# fmt: on
 
 
 def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
     """Return the slot's record, updated with the evidence in the snapshot."""
-    record = _stored_record(snapshot)
-    claim = snapshot.owning_claim
-    serving_claim_uid = claim.uid if claim is not None and claim.wants_machine and claim.committed else ""
+    facts = _Facts(snapshot, _stored_record(snapshot), settings)
+    for group in RULES:
+        for rule in group:
+            if facts.record.state in rule.states and rule.evidence(facts):
+                facts = _Facts(snapshot, rule.result(facts), settings)
+                break
+    return _with_owner_and_claim(facts)
 
-    if record.startup_claim_uid and _startup_was_cancelled(snapshot, record):
-        record = replace(record, state=PowerOnState.OFF, startup_claim_uid="")
-    was_off = record.is_off or _startup_has_sent_nothing(snapshot, record)
-    if (was_off and has_come_on(snapshot, record)) or _has_booted_after_claim(snapshot, record):
-        record = manual_record(snapshot, record, settings)
-    elif record.is_off and serving_claim_uid and snapshot.is_kubelet_running:
-        record = _operator_record(snapshot, record)  # The machine ignored its shutdown, and a new claim uses it.
-    elif not record.is_off and _counts_as_off(snapshot, record, settings):
-        state = PowerOnState.OFF if record.is_manual else PowerOnState.LOST
-        record = PowerOnRecord(state, _now(snapshot))
 
-    record = _with_power_off_request(snapshot, record)
+def _with_owner_and_claim(facts: _Facts) -> PowerOnRecord:
+    """Add what later snapshots no longer show once a schedule or claim is deleted."""
+    record, claim = facts.record, facts.claim
     if not record.is_manual:
         may_be_on = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST}
-        return replace(record, had_owner=may_be_on and snapshot.has_owner)
+        return replace(record, had_owner=may_be_on and facts.snapshot.has_owner)
     if claim is not None and claim.wants_machine:
         record = replace(record, had_pending_claim=source_of(claim) is MANUAL and not claim.committed)
-    # BY_OWNER never changes back, because `killIfCommands` disappears together with a deleted schedule.
-    state = PowerOnState.BY_OWNER if snapshot.is_reclaimable else record.state
-    return replace(record, state=state, claim_uid=serving_claim_uid)
+    return replace(record, claim_uid=facts.serving_claim_uid)
 
 
 def _stored_record(snapshot: SlotSnapshot) -> PowerOnRecord:
@@ -82,6 +275,9 @@ def _stored_record(snapshot: SlotSnapshot) -> PowerOnRecord:
     if is_shutting_down or any(map(snapshot.claim_needs_shutdown, started)):
         return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot))
     return PowerOnRecord(PowerOnState.OFF)
+
+
+# Power commands, and evidence that needs more than a snapshot
 
 
 def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
@@ -158,44 +354,6 @@ def startup_job(snapshot: SlotSnapshot, record: PowerOnRecord) -> Job | None:
     return next((job for job in jobs if is_requested_by(job, record.startup_claim_uid)), None)
 
 
-def _startup_was_cancelled(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    pending = PendingShutdown.read(snapshot.slot)
-    return pending is not None and pending.cancelled and pending.claim_uid == record.startup_claim_uid
-
-
-def _startup_has_sent_nothing(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    claim = next((claim for claim in snapshot.claims if claim.uid == record.startup_claim_uid), None)
-    return claim is not None and claim.status.power_requested_at is None and startup_job(snapshot, record) is None
-
-
-def _has_booted_after_claim(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    """Return whether the machine has a new boot although its claim no longer requests it."""
-    claim, node, shutdown = snapshot.owning_claim, snapshot.node, snapshot.shutdown_record
-    if record.state is not PowerOnState.BY_OPERATOR or node is None or claim is None or claim.wants_machine:
-        return False
-    if not claim.status.shutdown_job_name:
-        return record.claim_uid == claim.uid and has_come_on(snapshot, record)
-    # A Job can fail although its command took effect.
-    if not snapshot.is_reclaimable or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
-        return False
-    return record.previous_boot_id not in {"", _boot(node)} and has_come_on(snapshot, record)
-
-
-def _counts_as_off(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
-    """Return whether the heartbeat has stopped, and no operation is left that would record its own result."""
-    inputs, claim = snapshot.decision_input(), snapshot.owning_claim
-    if inputs.unrecorded_operation is not None:
-        return False
-    if claim is None:
-        return inputs.off_confirmed and not inputs.shutdown_pending
-    if record.is_manual:
-        return False
-    if not claim.wants_machine:
-        return missing_kubelet.is_overdue(snapshot, settings)
-    deadline = reboot_deadline(snapshot, settings)
-    return deadline is not None and snapshot.now >= deadline
-
-
 def reboot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
     """Return when a claimed machine's missing heartbeat stops counting as a reboot, or None if that does not matter.
 
@@ -238,10 +396,6 @@ def _may_still_return(snapshot: SlotSnapshot, record: PowerOnRecord, settings: S
     return record.since is not None and snapshot.now <= record.since + timedelta(seconds=boot_time)
 
 
-def _operator_record(snapshot: SlotSnapshot, previous: PowerOnRecord) -> PowerOnRecord:
-    return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), immediate_restarts=previous.immediate_restarts)
-
-
 def _boot(node: CoreNode) -> str:
     return f"{node.uid}/{node.status.node_info.boot_id}"[:MAX_TEXT_LENGTH]
 
@@ -266,46 +420,6 @@ def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
     # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
     is_released = not snapshot.slot.deleting and claim and (is_released_by_user(claim) or is_kept_off)
     return bool(is_released) or is_kill_switch_on(snapshot) or snapshot.takeover.is_forced
-
-
-def _with_power_off_request(snapshot: SlotSnapshot, record: PowerOnRecord) -> PowerOnRecord:
-    """Let a request to power off override a manual power-on, until that request is taken back."""
-    if record.is_manual and _is_power_off_requested(snapshot, record):
-        return replace(_operator_record(snapshot, record), since=record.since, overrides=record.state)
-    claim = snapshot.owning_claim
-    if record.overrides is None or claim is None or not claim.active or snapshot.takeover.stage is Stage.MAYBE_SENT:
-        return record
-    manual = replace(record, state=record.overrides, overrides=None, had_owner=False)
-    return manual if snapshot.is_kubelet_running and not _is_power_off_requested(snapshot, manual) else record
-
-
-def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
-    if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
-        return True
-    claim = snapshot.owning_claim
-    if snapshot.is_reclaimed or (claim is not None and claim.wants_machine):
-        return False
-    if claim is None:
-        is_forced = snapshot.shutdown_record.in_progress and snapshot.takeover.is_forced
-        return is_forced or _was_force_deleted(snapshot, record.claim_uid)
-    deleted_at = claim.metadata.deletion_timestamp
-    is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
-    if not snapshot.has_pending_shutdown and not is_deleted_since_power_on:
-        return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
-    reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
-    has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
-    is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
-    return is_time_up or is_power_off_demanded(snapshot)
-
-
-def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
-    """Return whether a claim that requested the machine has vanished. Only a user removes such a claim's finalizer."""
-    pending, created = snapshot.orphaned_shutdown, snapshot.slot.metadata.creation_timestamp
-    if not claim_uid or pending is None or any(claim.uid == claim_uid for claim in snapshot.claims):
-        return False
-    # Annotations that are older than their slot were restored from a backup that did not include the claim.
-    return pending.pending_since is not None and created is not None and pending.pending_since >= created
 
 
 def keep_for(snapshot: SlotSnapshot) -> timedelta | None:
