@@ -36,7 +36,7 @@ from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
-from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
@@ -96,7 +96,10 @@ class Candidate:
 
     @property
     def due_at(self) -> datetime:
-        """When the idle timeout ends."""
+        """When the idle timeout ends. There is none if the owner has powered the machine on during the claim."""
+        record, ready_at = PowerOnRecord.read(self.slot), self.claim.status.ready_at
+        if record and record.state is PowerOnState.BY_OWNER and record.since and ready_at and record.since > ready_at:
+            return self.idle_since
         return self.idle_since + idle_timeout(self.group)
 
     @property
@@ -269,6 +272,27 @@ def plan_releases(
     return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
 
 
+def is_only_idle(usage: Usage, candidate: Candidate, inputs: IntentInput) -> bool:
+    """Return whether only the idle timeout requests a machine that has just booted. A freeze requests nothing."""
+    view, node, freeze = usage.view, inputs.snapshot.node, inputs.snapshot.freeze
+    if node is None or candidate.blocking_pods or candidate.awaited_tasks:
+        return False
+    size = sum(is_lasting(claim, usage.now) for claim in inputs.operator.pool_claims(candidate.slot))
+    blockers = _find_blockers(view, candidate, size, inputs.operator.protection, usage.now)
+    if any(freeze is None or message != freeze.message for message, _ in blockers):
+        return False
+    # A reboot may have ended the machine's pods. Their replacements are pending until Kubernetes removes its taints.
+    taints = [taint for taint in node.spec.taints if not taint.key.startswith("node.kubernetes.io/")]
+    node = node.model_copy(update={"spec": node.spec.model_copy(update={"taints": taints})})
+    room = view.rooms_of([node], view.pods_on(node.name))[node.name]
+    return all(why_unfit(view.needs_of(pod), room) for pod in _unschedulable_pods(view, candidate.group))
+
+
+def _unschedulable_pods(view: ClusterView, group: Group) -> Iterator[PodSummary]:
+    pods = (pod for pod in view.pods_on("") if pod.state.unschedulable_since and not pod.deleting)
+    return (pod for pod in pods if is_workload(pod) and not is_ignored(pod, group))
+
+
 def _split_blocking_pods(
     usage: Usage, slot: Node, claim: NodeClaim, pods: Sequence[PodSummary]
 ) -> tuple[list[BlockingPod], list[BlockingPod]]:
@@ -352,14 +376,7 @@ def _waiting_pods(
     if node is None:
         return
     room = view.rooms_of([node], view.pods_on(node.name))[node.name]
-    for pod in view.pods_on(""):
-        if (
-            not pod.state.unschedulable_since
-            or pod.deleting
-            or not is_workload(pod)
-            or is_ignored(pod, candidate.group)
-        ):
-            continue
+    for pod in _unschedulable_pods(view, candidate.group):
         if pod.state.nominated_node == node.name or (now < until and not why_unfit(view.needs_of(pod), room)):
             yield f"pending pod {pod.key} may be about to use it", until
 

@@ -47,12 +47,14 @@ class Intent:
         successor: The claim to create instead of shutting the machine down. It is ignored for a machine that is off.
         release: Ends the slot's owning claim, whichever source created it.
         recheck_at: When the passing of time may change the answer.
+        booted_while_idle: A machine with an owner has a new boot, and its claim only waits for the idle timeout.
     """
 
     request: ClaimRequest | None = None
     successor: ClaimRequest | None = None
     release: Release | None = None
     recheck_at: datetime | None = None
+    booted_while_idle: bool = False
 
     @property
     def due_release(self) -> Release | None:

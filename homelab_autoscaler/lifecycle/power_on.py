@@ -14,19 +14,20 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_api.v2alpha1 import PowerState, Reason, ReclaimSource
 from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.takeover import Stage
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_by_user
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.power_on_record import BootStage, PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -125,7 +126,7 @@ def _is_power_off_requested(facts: _Facts) -> bool:
     snapshot, record, claim = facts.snapshot, facts.record, facts.claim
     if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
         return True
-    if snapshot.is_reclaimed or (claim is not None and claim.wants_machine):
+    if snapshot.is_reclaimed or record.has_resumed or (claim is not None and claim.wants_machine):
         return False
     if claim is None:
         is_forced = snapshot.shutdown_record.in_progress and snapshot.takeover.is_forced
@@ -161,6 +162,28 @@ def _has_owner(facts: _Facts) -> bool:
     return facts.snapshot.is_reclaimable
 
 
+def _runs_another_boot(facts: _Facts) -> bool:
+    return _has_booted_since(facts.snapshot, facts.record.reclaimed_boot_id)
+
+
+def _is_reclaimed_boot_back(facts: _Facts) -> bool:
+    record = facts.record
+    if record.reclaimed_boot_stage not in {BootStage.STOPPED, BootStage.RESUMED}:
+        return False
+    return _running_boot_id(facts.snapshot, record.reclaimed_boot_id) == _boot_id(record.reclaimed_boot_id)
+
+
+def _was_reclaimed_boot_running(facts: _Facts) -> bool:
+    return facts.record.reclaimed_boot_stage is BootStage.RUNNING
+
+
+def _is_newly_reclaimed_by_button(facts: _Facts) -> bool:
+    reclaim = facts.snapshot.reclaim
+    if facts.record.reclaimed_boot_id or reclaim is None or reclaim.deleting:
+        return False
+    return reclaim.spec.source is ReclaimSource.POWER_BUTTON and _running_boot_id(facts.snapshot, "") != ""
+
+
 # The table's results
 
 
@@ -173,8 +196,8 @@ def _on_manually(facts: _Facts) -> PowerOnRecord:
 
 
 def _on_by_operator(facts: _Facts) -> PowerOnRecord:
-    restarts = facts.record.immediate_restarts
-    return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(facts.snapshot), immediate_restarts=restarts)
+    record = _enter(PowerOnState.BY_OPERATOR, facts.snapshot, facts.record)
+    return replace(record, immediate_restarts=facts.record.immediate_restarts)
 
 
 def _on_by_owner(facts: _Facts) -> PowerOnRecord:
@@ -182,11 +205,11 @@ def _on_by_owner(facts: _Facts) -> PowerOnRecord:
 
 
 def _off(facts: _Facts) -> PowerOnRecord:
-    return PowerOnRecord(PowerOnState.OFF, _now(facts.snapshot))
+    return _enter(PowerOnState.OFF, facts.snapshot, facts.record)
 
 
 def _lost(facts: _Facts) -> PowerOnRecord:
-    return PowerOnRecord(PowerOnState.LOST, _now(facts.snapshot))
+    return _enter(PowerOnState.LOST, facts.snapshot, facts.record)
 
 
 def _overridden(facts: _Facts) -> PowerOnRecord:
@@ -196,6 +219,24 @@ def _overridden(facts: _Facts) -> PowerOnRecord:
 def _manual_again(facts: _Facts) -> PowerOnRecord:
     assert facts.record.overrides is not None
     return replace(facts.record, state=facts.record.overrides, overrides=None, had_owner=False)
+
+
+def _boot_forgotten(facts: _Facts) -> PowerOnRecord:
+    return facts.record.without_reclaimed_boot()
+
+
+def _boot_resumed(facts: _Facts) -> PowerOnRecord:
+    record = facts.record if facts.record.is_manual else _on_manually(facts)
+    return replace(record, state=PowerOnState.BY_OWNER, reclaimed_boot_stage=BootStage.RESUMED)
+
+
+def _boot_stopped(facts: _Facts) -> PowerOnRecord:
+    return replace(facts.record, reclaimed_boot_stage=BootStage.STOPPED)
+
+
+def _boot_remembered(facts: _Facts) -> PowerOnRecord:
+    assert facts.snapshot.node is not None
+    return replace(facts.record, reclaimed_boot_id=_boot(facts.snapshot.node), reclaimed_boot_stage=BootStage.RUNNING)
 
 
 # The table
@@ -228,6 +269,12 @@ RULES: Final = (
         Rule(_OPERATOR, _stopped_without_claim,        _lost),
         Rule(_OPERATOR, _stopped_for_too_long,         _lost),
         Rule(_MANUAL,   _stopped_without_claim,        _off),
+    ),
+    (  # What has happened to the boot of a PowerButton reclaim?
+        Rule(_ANY,      _runs_another_boot,            _boot_forgotten),
+        Rule(_ANY,      _is_reclaimed_boot_back,       _boot_resumed),
+        Rule(_OFF,      _was_reclaimed_boot_running,   _boot_stopped),
+        Rule(_MANUAL,   _is_newly_reclaimed_by_button, _boot_remembered),
     ),
     (  # Does a request to power off override a manual power-on?
         Rule(_MANUAL,   _is_power_off_requested,       _overridden),
@@ -302,9 +349,8 @@ def manual_record(snapshot: SlotSnapshot, previous: PowerOnRecord, settings: Set
     if previous.since is None and not _came_on_after_slot_creation(snapshot):
         return PowerOnRecord(state)
     is_immediate = previous.state is PowerOnState.SHUT_DOWN and _may_still_return(snapshot, previous, settings)
-    return PowerOnRecord(
-        state, _now(snapshot), immediate_restarts=previous.immediate_restarts + 1 if is_immediate else 0
-    )
+    restarts = previous.immediate_restarts + 1 if is_immediate else 0
+    return replace(_enter(state, snapshot, previous), immediate_restarts=restarts)
 
 
 def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Settings) -> PowerOnRecord:
@@ -317,7 +363,9 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
         return record  # A power-on command does not change who powered a running machine on.
     # If a machine without an owner is found on, the operator's own earlier boot is hung and needs a power-off.
     may_be_hung = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST} and not snapshot.has_owner
-    record = PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), startup_claim_uid="" if may_be_hung else claim_uid)
+    record = _enter(PowerOnState.BY_OPERATOR, snapshot, record)
+    stage = BootStage.STOPPED if record.reclaimed_boot_id else None
+    record = replace(record, startup_claim_uid="" if may_be_hung else claim_uid, reclaimed_boot_stage=stage)
     return with_current_boot(replace(record, had_owner=snapshot.is_reclaimable), snapshot.node)
 
 
@@ -336,7 +384,7 @@ def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, 
     record = stored or PowerOnRecord(PowerOnState.OFF)
     record = record if record.previous_boot_id else with_current_boot(record, snapshot.node)
     return replace(
-        record,
+        record.without_reclaimed_boot(),
         state=PowerOnState.SHUT_DOWN,
         since=_now(snapshot),
         claim_uid="",
@@ -370,11 +418,16 @@ def with_boot_during_claim(inputs: IntentInput, record: PowerOnRecord) -> PowerO
     """Return the record with the current boot of a machine that the operator powered on for a ready claim.
 
     A new boot is a reboot while the claim is needed. If its release is only postponed, it is a manual power-on.
+    For a machine with an owner, that includes a running idle timeout.
     """
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    if record.state is not PowerOnState.BY_OPERATOR or not detects_wake(snapshot):
+    if record.state is not PowerOnState.BY_OPERATOR:
         return record
     if claim is None or not claim.wants_machine or claim.status.ready_at is None:
+        return record
+    if may_owner_have_booted(snapshot) and _is_only_idle(inputs):
+        return manual_record(snapshot, record, inputs.settings)
+    if not detects_wake(snapshot):
         return record
     if record.claim_uid == claim.uid and has_come_on(snapshot, record):
         intents = (expiry_intent(snapshot, claim), *inputs.intents())
@@ -382,6 +435,20 @@ def with_boot_during_claim(inputs: IntentInput, record: PowerOnRecord) -> PowerO
         if inputs.operator.schedule_objection(snapshot, claim) or any(releases):
             return manual_record(snapshot, record, inputs.settings)
     return with_current_boot(replace(record, claim_uid=claim.uid), snapshot.node)
+
+
+def may_owner_have_booted(snapshot: SlotSnapshot) -> bool:
+    """Return whether a machine with an owner has a new boot during its claim, and the record does not show it yet."""
+    record, claim = snapshot.power_on_record, snapshot.owning_claim
+    if record is None or claim is None or record.claim_uid != claim.uid or not snapshot.is_reclaimable:
+        return False
+    return _has_booted_since(snapshot, record.previous_boot_id)
+
+
+def _is_only_idle(inputs: IntentInput) -> bool:
+    snapshot, schedules = inputs.snapshot, inputs.operator.schedules
+    is_scheduled = schedules is not None and schedules.requires_machine(snapshot.schedules, snapshot.now)
+    return not is_scheduled and any(intent.booted_while_idle for intent in inputs.intents())
 
 
 def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
@@ -394,6 +461,31 @@ def _may_still_return(snapshot: SlotSnapshot, record: PowerOnRecord, settings: S
     """Return whether a machine that powered on directly after its shutdown could still be booting."""
     boot_time = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
     return record.since is not None and snapshot.now <= record.since + timedelta(seconds=boot_time)
+
+
+def _enter(state: PowerOnState, snapshot: SlotSnapshot, previous: PowerOnRecord) -> PowerOnRecord:
+    return PowerOnRecord(state, _now(snapshot)).with_reclaimed_boot_of(previous)
+
+
+def _has_booted_since(snapshot: SlotSnapshot, boot: str) -> bool:
+    return _boot_id(boot) != "" and _running_boot_id(snapshot, boot) not in {"", _boot_id(boot)}
+
+
+def _running_boot_id(snapshot: SlotSnapshot, earlier_boot: str) -> str:
+    """Return the Node's boot ID, or "" if its status may be left over from `earlier_boot`.
+
+    A kubelet can renew its Lease before it updates that status, and reports Ready=False when it shuts down.
+    """
+    node = snapshot.node
+    if node is None or node.status_unknown or snapshot.is_foreign_node or not snapshot.is_kubelet_running:
+        return ""
+    is_current = snapshot.power is PowerState.ON or snapshot.heartbeat is Heartbeat.ALIVE or _boot(node) != earlier_boot
+    return _boot_id(_boot(node)) if is_current else ""
+
+
+def _boot_id(boot: str) -> str:
+    """Drop the UID from a result of `_boot`. A kubelet that restarts after a suspend may register a new Node."""
+    return boot.partition("/")[2]
 
 
 def _boot(node: CoreNode) -> str:
@@ -420,6 +512,33 @@ def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
     # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
     is_released = not snapshot.slot.deleting and claim and (is_released_by_user(claim) or is_kept_off)
     return bool(is_released) or is_kill_switch_on(snapshot) or snapshot.takeover.is_forced
+
+
+def button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
+    """Return when a PowerButton reclaim ends because the machine has had time to reboot, or None if it does not."""
+    record, group, ready = current_record(snapshot, settings), snapshot.group, snapshot.node_ready_condition
+    if record.has_resumed or not snapshot.decision_input().off_confirmed:
+        return None
+    off_since = (record.since if record.is_off else None) or (ready.last_transition_time if ready else None)
+    seconds = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
+    seconds += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
+    return off_since + timedelta(seconds=seconds) if off_since and off_since <= snapshot.now else snapshot.now
+
+
+def button_reclaim_reason(snapshot: SlotSnapshot) -> str:
+    """Return the `spec.reason` of a PowerButton reclaim, which every view of the machine shows."""
+    if snapshot.power_on_record is None or not snapshot.power_on_record.has_resumed:
+        return "the machine was powered on manually"
+    return (
+        "the machine resumed from its owner's suspend, so it stays reclaimed, even while off, until it boots again or "
+        f"you run `homelab-autoscaler return {snapshot.slot.name}`"
+    )
+
+
+def may_window_end_reclaim(snapshot: SlotSnapshot) -> bool:
+    """Return whether a window may end a PowerButton reclaim. During a reboot, its startup would take over the boot."""
+    stage = snapshot.power_on_record.reclaimed_boot_stage if snapshot.power_on_record else None
+    return snapshot.power is PowerState.ON and stage in {None, BootStage.RUNNING}
 
 
 def keep_for(snapshot: SlotSnapshot) -> timedelta | None:

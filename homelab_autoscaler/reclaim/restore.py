@@ -48,6 +48,16 @@ def end_reclaim(client: Client, reclaim: NodeReclaim) -> None:
         client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
 
 
+def forget_reclaimed_boot(snapshot: SlotSnapshot) -> dict[str, str]:
+    """Return the annotation that keeps a machine that a user has returned from being reclaimed when it resumes."""
+    record, reclaim = snapshot.power_on_record, snapshot.reclaim
+    if record is None or not record.reclaimed_boot_id:
+        return {}
+    # Without a NodeReclaim, this is certain only for a reclaim that the operator never ends.
+    by_user = names.ANNOTATION_ENDED_BY_OPERATOR not in reclaim.metadata.annotations if reclaim else record.has_resumed
+    return record.without_reclaimed_boot().to_annotation() if by_user else {}
+
+
 def _return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelta) -> dict[str, str]:
     """Return the annotations that the slot still needs for a return that started at `since`.
 
@@ -83,7 +93,7 @@ class Restorer:
         Raises:
             ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
-        if annotations := _return_annotations(snapshot, since, self._grace):
+        if annotations := forget_reclaimed_boot(snapshot) | _return_annotations(snapshot, since, self._grace):
             patch_metadata(self._client, snapshot.slot, {"annotations": annotations})
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):
             # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.

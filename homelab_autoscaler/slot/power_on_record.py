@@ -6,7 +6,7 @@ rules that change it. See docs/design/powered-on.md.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
@@ -32,6 +32,16 @@ class PowerOnState(StrEnum):
     """The operator powered the machine on, and its heartbeat stopped without a shutdown. It may be hung."""
     OFF = "Off"
     """The machine counts as off for any other reason."""
+
+
+class BootStage(StrEnum):
+    """What has happened to the boot of a PowerButton reclaim."""
+
+    RUNNING = "Running"
+    STOPPED = "Stopped"
+    """Its heartbeat has stopped. The machine may be off, rebooting or asleep."""
+    RESUMED = "Resumed"
+    """It has come back, so a missing heartbeat no longer shows that the owner has finished."""
 
 
 @dataclass(frozen=True)
@@ -65,6 +75,23 @@ class PowerOnRecord(Record):
     """A user's claim for the running machine had no finalizer yet. Deleting such a claim leaves no other trace."""
     overrides: PowerOnState | None = None
     """The manual state that a request to power off has replaced. It applies again if that request is taken back."""
+    reclaimed_boot_id: Text = ""
+    """`<node UID>/<boot ID>` during a PowerButton reclaim. A return, a shutdown Job or a new boot removes it."""
+    reclaimed_boot_stage: BootStage | None = None
+    """Whether that boot is `Running`, has `Stopped` sending heartbeats, or has `Resumed` since then."""
+
+    def with_reclaimed_boot_of(self, other: PowerOnRecord) -> PowerOnRecord:
+        """Return the record with the other record's reclaimed boot, which outlasts changes of the state."""
+        return replace(self, reclaimed_boot_id=other.reclaimed_boot_id, reclaimed_boot_stage=other.reclaimed_boot_stage)
+
+    def without_reclaimed_boot(self) -> PowerOnRecord:
+        """Return the record of a machine whose owner no longer gets it back after a suspend."""
+        return replace(self, reclaimed_boot_id="", reclaimed_boot_stage=None)
+
+    @property
+    def has_resumed(self) -> bool:
+        """Whether the machine stays reclaimed until it is returned or has a new boot."""
+        return self.reclaimed_boot_stage is BootStage.RESUMED
 
     def is_manual_since(self, at: datetime) -> bool:
         """Return whether the machine was powered on manually after a shutdown Job that ended at this time."""

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Final
 from homelab_autoscaler.claim.availability import has_ended_during_boot
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.idle import plan_releases, pod_successor, stays_on_for_pods
-from homelab_autoscaler.demand.idle_claims import is_candidate
+from homelab_autoscaler.demand.idle import is_only_idle, plan_releases, pod_successor, stays_on_for_pods
+from homelab_autoscaler.demand.idle_claims import is_candidate, release_due_at
 from homelab_autoscaler.demand.plan import WakePlanner, min_size_request
 from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle import power_on
@@ -19,6 +19,7 @@ from homelab_autoscaler.runtime import IncompleteListError
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.demand.trigger import Trigger
@@ -46,19 +47,27 @@ class DemandIntent:
         """Release an idle machine, keep one that a pod or `minSize` needs, or wake one for a pending pod."""
         snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
         if claim is not None and is_candidate(claim, snapshot.group):
-            return self._idle_release(inputs, claim.uid)
+            return self._idle_release(inputs, claim)
         successor = _keep_min_size(inputs) or self._keep_for_pending_pods(inputs)
         if successor is None and stays_on_for_pods(snapshot, inputs.settings):
             successor = pod_successor(snapshot, self._find_requester(inputs))
         return Intent(request=self.planned.get(key_of(snapshot.slot)), successor=successor)
 
-    def _idle_release(self, inputs: IntentInput, claim_uid: str) -> Intent:
+    def _idle_release(self, inputs: IntentInput, claim: NodeClaim) -> Intent:
         view, now = self.workloads.view(), inputs.snapshot.now
         usage = Usage(view, self._trigger, now) if view else None
         plan = plan_releases(usage, inputs.operator.protection, inputs.settings) if usage else ()
-        release = next((candidate.release(now) for candidate in plan if candidate.claim.uid == claim_uid), None)
-        # Pods do not trigger a reconcile of the slot.
-        return Intent(release=release, recheck_at=now + timedelta(seconds=inputs.settings.retry_interval))
+        candidate = next((entry for entry in plan if entry.claim.uid == claim.uid), None)
+        booted_while_idle = power_on.may_owner_have_booted(inputs.snapshot) and (
+            is_only_idle(usage, candidate, inputs)
+            if usage and candidate
+            else release_due_at(claim, inputs.snapshot.group) is not None  # The pods are not cached yet.
+        )
+        return Intent(
+            release=candidate.release(now) if candidate else None,
+            recheck_at=now + timedelta(seconds=inputs.settings.retry_interval),  # Pods do not trigger a reconcile.
+            booted_while_idle=booted_while_idle,
+        )
 
     def _keep_for_pending_pods(self, inputs: IntentInput) -> ClaimRequest | None:
         """Request a machine for pending pods if its claim was released during the boot, or if the boot failed."""

@@ -27,10 +27,10 @@ from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition,
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim
+from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim, forget_reclaimed_boot
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result, patch_metadata, reread
 from homelab_autoscaler.slot.reclaim_request import LastReclaim, is_already_handled, read_reclaim_request
@@ -195,11 +195,17 @@ class ReclaimReconciler:
     def _keep_reclaimed(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Keep pods and Jobs off the machine until its owner returns it.
 
-        An owner who reclaimed the machine by pressing its power button returns it by powering it off.
+        An owner who reclaimed the machine by pressing its power button returns it by leaving it powered off.
         """
-        if reclaim.spec.source is ReclaimSource.POWER_BUTTON and snapshot.decision_input().off_confirmed:
-            end_reclaim(self._deps.client, reclaim)
-            return Result()
+        ends_at = None
+        if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
+            ends_at = power_on.button_reclaim_end(snapshot, self._deps.settings)
+            if ends_at is not None and snapshot.now >= ends_at:
+                end_reclaim(self._deps.client, reclaim)
+                return Result()
+            if reclaim.spec.reason != (reason := power_on.button_reclaim_reason(snapshot)):
+                with steps.attempt(Step.RECORD):
+                    reclaim = patch_metadata(self._deps.client, reclaim, {}, spec={"reason": reason})
         self._clear_handled_request(snapshot, steps)
         conditions = self._ejector.keep_empty(snapshot, reclaim, steps)
         leave = self._run_leave_job(snapshot, reclaim, steps)
@@ -221,7 +227,8 @@ class ReclaimReconciler:
         interval = (
             _HELD_POLL_INTERVAL if has_leftovers or snapshot.node is not None else _REMINDER_INTERVAL.total_seconds()
         )
-        return Result(requeue_after=min(interval, _seconds_until(leave.requeue_at, snapshot.now) or interval))
+        delays = (_seconds_until(at, snapshot.now) or interval for at in (leave.requeue_at, ends_at))
+        return Result(requeue_after=min(interval, *delays))
 
     def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Return the machine to its pool."""
@@ -247,6 +254,8 @@ class ReclaimReconciler:
         ejection, the slot controller removes the cordon and the taint.
         """
         if reclaim.deleting:
+            if annotations := forget_reclaimed_boot(snapshot):
+                patch_metadata(self._deps.client, snapshot.slot, {"annotations": annotations})
             self._remove_finalizer(reclaim)
             return Result()
         message = (

@@ -123,6 +123,7 @@ STAGES: Final = (
         ),
         on_stop=END,
     ),
+    Stage(steps=(power_on.taint_sleeping_node, power_on.reclaim_resumed_machine), on_stop=END, on_denial=LAST_STAGE),
     Stage(steps=(status.check_config,), on_stop=LAST_STAGE),
     Stage(
         when=lambda snapshot, _: snapshot.is_reclaimed,

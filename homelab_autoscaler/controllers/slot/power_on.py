@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import ObjectMeta, format_time
-from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
+from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON
@@ -27,6 +28,7 @@ from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.lock import LockHeldError
+from homelab_autoscaler.lifecycle.node.patches import returning_patch
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
@@ -34,7 +36,7 @@ from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionCont
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import AlreadyExistsError, get_or_none
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.power_on_record import BootStage, PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
@@ -194,20 +196,46 @@ def leave_to_owner(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Step
     except LockHeldError as error:
         return report_lock(deps, snapshot, error)
     if _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
-        _create_reclaim(deps, snapshot.slot)
+        _create_reclaim(deps, snapshot)
     return stop_and_requeue(deps, snapshot)
 
 
-def _create_reclaim(deps: ControllerDependencies, slot: Node) -> None:
-    reason = "the machine was powered on manually"
+def taint_sleeping_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+    """Keep pods off a machine that its owner may have suspended during a window, until its boot ID is known."""
+    record, node = snapshot.power_on_record, snapshot.node
+    if record is None or record.reclaimed_boot_stage is not BootStage.STOPPED or node is None:
+        return
+    if snapshot.is_reclaimed or snapshot.freeze or snapshot.is_foreign_node or snapshot.slot.deleting:
+        return
+    if all(taint.key != names.TAINT_RETURNING for taint in node.spec.taints):
+        deps.node_writer.try_apply(node, returning_patch(node))
+
+
+def reclaim_resumed_machine(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Give a machine that was only asleep back to its owner, whatever requests it."""
+    if not _needs_new_reclaim(snapshot):
+        return CONTINUE
+    uncached = deps.uncached_snapshots.read(*snapshot.key)  # The cached slot may be from before a return.
+    if uncached is not None and _needs_new_reclaim(uncached):
+        _create_reclaim(deps, uncached)
+    return stop_and_requeue(deps, snapshot)
+
+
+def _needs_new_reclaim(snapshot: SlotSnapshot) -> bool:
+    record = snapshot.power_on_record
+    return record is not None and record.has_resumed and not snapshot.is_reclaimed and not snapshot.slot.deleting
+
+
+def _create_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+    slot, reason = snapshot.slot, power_on.button_reclaim_reason(snapshot)
     spec = NodeReclaimSpec(slot_ref=SlotRef(name=slot.name), reason=reason, source=ReclaimSource.POWER_BUTTON)
     try:
         deps.client.create(NodeReclaim(metadata=ObjectMeta(name=slot.name, namespace=slot.namespace), spec=spec))
     except AlreadyExistsError:
         return
     message = (
-        f"{reason}, so it is treated as reclaimed by its owner and stays on. To return it to its pool, run "
-        f"`homelab-autoscaler return {slot.name}`"
+        "the machine was powered on manually, so it is treated as reclaimed by its owner and stays on. To return it to "
+        f"its pool, run `homelab-autoscaler return {slot.name}`"
     )
     deps.recorder.event(slot, "Normal", events.POWERED_ON_BY_OWNER, message)
 

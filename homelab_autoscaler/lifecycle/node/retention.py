@@ -71,6 +71,8 @@ class NodeRetention:
         """Return whether the Node may be deleted, given that its machine is off. Call this before every deletion."""
         if snapshot.is_foreign_node or _configured_reason(snapshot) is not None:
             return False
+        if snapshot.power_on_record is not None and snapshot.power_on_record.reclaimed_boot_id:
+            return False  # The owner may have suspended the machine. The cordon keeps pods away when it resumes.
         if _policy(snapshot) is NodeObjects.DELETE:
             return True
         return _stored_finding(snapshot.slot) is None and self._inspect(snapshot.slot, node, max_list_age=0) is None

@@ -33,7 +33,7 @@ from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
@@ -274,6 +274,7 @@ def _open_gate(
         foreign_namespace(node, snapshot.slot)
         or deps.snapshots.identity_checker.check(snapshot.slot, node).wrong_machine_message
         or snapshot.gate_blocker(node)
+        or power_on.current_record(replace(snapshot, node=node), deps.settings).has_resumed  # A reclaim follows.
     ):
         return retry_at, ""
     if not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):

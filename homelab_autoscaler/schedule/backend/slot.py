@@ -31,6 +31,7 @@ from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
 from homelab_autoscaler.claim.sources import SCHEDULE
 from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, Release
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
+from homelab_autoscaler.lifecycle.power_on import may_window_end_reclaim
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.status.ready_condition import is_in_intended_state
 from homelab_autoscaler.reclaim.auto_return import (
@@ -370,7 +371,7 @@ def _plan_return(
     status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.node_name, snapshot.now)
     status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
     # Without a claim, the returned machine would be powered off while its owner uses it.
-    gets_claim = window_requests_machine and snapshot.keep_off is None
+    gets_claim = window_requests_machine and snapshot.keep_off is None and may_window_end_reclaim(snapshot)
     return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=gets_claim)
 
 

@@ -78,6 +78,8 @@ class NoPowerOffUnderOwner(GroundTruthMonitor):
             yield f"{entry.sender} powered {entry.machine} off although it has an owner and is not in the cluster"
         elif not (facts.powered_on_by_operator or facts.returned_at or self.is_power_off_ordered(entry.machine, state)):
             yield f"{entry.sender} powered {entry.machine} off although its owner powered it on"
+        elif self.runs_reclaimed_boot(entry.machine, state) and not self.is_power_off_ordered(entry.machine, state):
+            yield f"{entry.sender} powered {entry.machine} off although its owner had only suspended it"
 
 
 class UnsuspendMonitor(GroundTruthMonitor):
@@ -257,7 +259,7 @@ def _removal_was_attempted(pod: JsonObject, before: datetime, state: ReplayState
 
 
 class NoReclaimWithoutPowerButton(GroundTruthMonitor):
-    """The operator reclaims a machine for its owner only if the owner powered it on.
+    """The operator reclaims a machine for its owner only if the owner powered it on, or rebooted it while idle.
 
     In a pool that adopts machines, a machine whose slot was never used is adopted instead, unless its
     schedule or a power cut forbids claims.
@@ -273,7 +275,7 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
         facts = self.facts[entry.name]
         adopts = (group_of(entry.name, state) or {}).get("spec", {}).get("adoptRunningMachines")
         may_claim = not self.is_outside_window(entry.name, entry.at, state) and not is_shed(entry.name, state)
-        if not facts.button_pressed:
+        if not (facts.button_pressed or facts.rebooted_while_idle or self.runs_reclaimed_boot(entry.name, state)):
             yield f"machine {entry.name} was reclaimed for its owner although a Job powered it on"
         elif adopts and not facts.was_used and may_claim:
             yield f"machine {entry.name} was reclaimed for its owner instead of being adopted"

@@ -50,6 +50,8 @@ class MachineFacts:
     Attributes:
         powered_on_by_operator: A Job powered the machine on, or the cluster shows nothing to the contrary.
         button_pressed: The machine's current run did not begin with a command from a Job.
+        reclaimed_boot_id: The boot of a PowerButton reclaim, until a return or a Job's power-off.
+        rebooted_while_idle: A machine with an owner got a new boot ID while its ready claim was idle.
         claimed_while_ready: The last claim found the Node Ready, and the last power command was a person's.
         shutdown_sent: A Job sent `off` after the last `on` from a Job.
         had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
@@ -64,6 +66,8 @@ class MachineFacts:
 
     powered_on_by_operator: bool = False
     button_pressed: bool = True
+    reclaimed_boot_id: str = ""
+    rebooted_while_idle: bool = False
     claimed_while_ready: bool = False
     shutdown_sent: bool = False
     had_owner: bool = False
@@ -96,6 +100,8 @@ class GroundTruthMonitor(Monitor):
             if entry.power == "off":
                 facts = self.facts[entry.machine]
                 facts.had_owner = facts.failed_while_running = False
+        elif entry.kind == "node":
+            self._on_node(entry, state)
         elif entry.kind == "claim":
             self._on_claim(entry, state)
         elif entry.kind == "schedule":
@@ -112,6 +118,8 @@ class GroundTruthMonitor(Monitor):
         starts_machine = entry.command == "on" and entry.result == "accepted"
         if entry.sender != MANUAL_SENDER:
             facts.shutdown_sent = entry.command == "off"
+            if facts.shutdown_sent:
+                facts.reclaimed_boot_id, facts.rebooted_while_idle = "", False
             is_visibly_on = entry.result == "unchanged" and node_ready(entry.machine, state) == "True"
             facts.powered_on_by_operator |= entry.command == "on" and not is_visibly_on
             # To the operator, a machine that goes down under a pending claim and comes back looks like a reboot.
@@ -125,6 +133,24 @@ class GroundTruthMonitor(Monitor):
             # To the operator, powering a claimed machine off and on looks like a reboot.
             if facts.shutdown_sent or not any(is_committed(claim) for claim in state.claims(entry.machine)):
                 facts.powered_on_by_operator = facts.power_off_ordered = facts.failed_startup = False
+
+    def _on_node(self, entry: ObjectChange, state: ReplayState) -> None:
+        if _boot_id(entry.after) in {"", _boot_id(entry.before)}:
+            return
+        for slot, facts in self.facts.items():
+            if (node_of(slot, state) or {}).get("metadata", {}).get("name") == entry.name:
+                facts.rebooted_while_idle = self.has_owner(slot, state) and any(map(_is_idle, state.claims(slot)))
+                self._remember_reclaimed_boot(slot, state)
+
+    def _remember_reclaimed_boot(self, slot: str, state: ReplayState) -> None:
+        if any(
+            entry["spec"].get("source") == "PowerButton" and not is_deleting(entry) for entry in reclaims(slot, state)
+        ):
+            self.facts[slot].reclaimed_boot_id = _boot_id(node_of(slot, state))
+
+    def runs_reclaimed_boot(self, slot: str, state: ReplayState) -> bool:
+        """Return whether the owner's session may still be open, even if a Job has resumed the machine since."""
+        return "" != self.facts[slot].reclaimed_boot_id == _boot_id(node_of(slot, state))
 
     def _on_claim(self, entry: ObjectChange, state: ReplayState) -> None:
         claim = entry.after or entry.before or {}
@@ -165,6 +191,9 @@ class GroundTruthMonitor(Monitor):
     def _on_reclaim(self, entry: ObjectChange, state: ReplayState) -> None:
         facts = self.facts[entry.name]
         facts.was_used, facts.open_ended_claim_lost = True, False
+        self._remember_reclaimed_boot(entry.name, state)
+        if _starts_deletion(entry) and not is_by_operator(entry, state):
+            facts.reclaimed_boot_id = ""
         if _starts_deletion(entry) and entry.before is not None:
             ends_by_itself = entry.before["spec"].get("source") == "PowerButton" and is_by_operator(entry, state)
             if not ends_by_itself and state.is_on(entry.name):
@@ -271,6 +300,15 @@ def _is_last_command_manual(slot: str, state: ReplayState) -> bool:
 
 def _has_kill_switch(slot: str, state: ReplayState) -> bool:
     return any(body["spec"].get("killSwitch") for body in _schedules(slot, state))
+
+
+def _boot_id(node: JsonObject | None) -> str:
+    return (node or {}).get("status", {}).get("nodeInfo", {}).get("bootID", "")
+
+
+def _is_idle(claim: JsonObject) -> bool:
+    conditions = claim["status"].get("conditions", ()) if phase(claim) == "ready" else ()
+    return any((entry["type"], entry["status"]) == ("Idle", "True") for entry in conditions)
 
 
 def _starts_deletion(entry: ObjectChange) -> bool:

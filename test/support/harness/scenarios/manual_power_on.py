@@ -55,6 +55,15 @@ def owners_kubelet_stops(pool: VirtualPool, machine: str) -> None:
     pool.delete_claim(*pool.claims())
 
 
+def claim_resumes_owners_machine(pool: VirtualPool, machine: str) -> None:
+    """The owner's machine sleeps until its reclaim has ended. A claim resumes it, and the owner gets it back."""
+    pool.settle()
+    pool.send_manual_command("off")
+    pool.until("the reclaim has ended", lambda: MachineOwner(pool, machine).phase == "gone")
+    pool.settle()
+    pool.create_claim(machine)
+
+
 def _wait_until_reported(pool: VirtualPool, machine: str) -> None:
     pool.until("reported", lambda: any(entry.type == "NeedsHuman" for entry in pool.slot(machine).status.conditions))
     pool.until("no claim holds the machine", lambda: not any(claim.holds_machine for claim in pool.claims()))
@@ -91,6 +100,12 @@ _SHUTDOWN_NUMBER_PATHS: Final = (r"slot .*/shutdown-sequence",)
 MANUAL_POWER_ON_SCENARIOS: Final = (
     _scenario(owners_machine_does_not_join, machine={"dead": True}, wait_for_end=_wait_until_reported),
     _scenario(owners_kubelet_stops, before=boot, wait_for_end=_wait_until_reported),
+    _scenario(
+        claim_resumes_owners_machine,
+        before=_owner_powers_on,
+        machine={"suspends": True},
+        wait_for_end=_wait_until_left_to_owner,
+    ),
     _scenario(
         window_borrows_owners_machine,
         before=_owner_powers_on,

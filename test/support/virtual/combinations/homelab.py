@@ -300,7 +300,8 @@ class Homelab:
         """End a reclaim: the owner powers the machine off, and returns it if that is not enough."""
         if (reclaim := self.node_reclaim(machine)) is None:
             return ""
-        return self.power_off(machine) if reclaim.spec.source == "PowerButton" else self.return_machine(machine)
+        ends_when_off = reclaim.spec.source == "PowerButton" and "autoscaler return" not in reclaim.spec.reason
+        return self.power_off(machine) if ends_when_off else self.return_machine(machine)
 
     def power_on(self, machine: Machine) -> str:
         history = self.cluster.simulated_machine(machine.name).history

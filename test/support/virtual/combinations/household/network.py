@@ -145,7 +145,8 @@ class Network(threading.local):
         computer.appeared_at = None
         if not computer.machine.behaviour.suspends:  # A resumed machine may still act on its power-off.
             computer.unproven_at = None
-        computer.with_owner = computer.ordered_off = False
+            computer.with_owner = False
+        computer.ordered_off = False
         self._clock.request("call", partial(computer.command, "on", self._job, firmware_delay=0))
         if computer.kill_startup:
             computer.kill_startup = False
