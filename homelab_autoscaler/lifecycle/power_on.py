@@ -1,37 +1,40 @@
 """Determines who powered a machine on, and whether it therefore stays on when no claim requests it.
 
-`current_record` applies the evidence in a snapshot to the slot's stored record. The slot controller stores the result,
-and the guards use it even before it is stored. All functions here are pure. See docs/design/powered-on.md.
+`RULES` is the table, and `current_record` applies it to the slot's stored record. The slot controller stores the
+result, and the guards use it even before it is stored. All functions here are pure. See docs/design/powered-on.md.
 
 A machine that is powered on *manually* is one that the operator did not power on.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_api.v2alpha1 import PowerState, Reason, ReclaimSource
 from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.takeover import Stage
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_by_user
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.power_on_record import BootStage, PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.core import CoreNode, Job
+    from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -39,35 +42,272 @@ _IMMEDIATE_RESTART_LIMIT: Final = 2
 """A machine that comes straight back after this many shutdowns in a row is assumed to power on by itself."""
 
 
-# Who powered the machine on
+@dataclass(frozen=True, slots=True)
+class _Facts:
+    """The input of a rule. `record` includes the results of earlier rules."""
+
+    snapshot: SlotSnapshot
+    record: PowerOnRecord
+    settings: Settings
+
+    @property
+    def claim(self) -> NodeClaim | None:
+        return self.snapshot.owning_claim
+
+    @property
+    def serving_claim_uid(self) -> str:
+        claim = self.claim
+        return claim.uid if claim is not None and claim.wants_machine and claim.committed else ""
+
+
+# The table's evidence
+
+
+def _was_startup_cancelled(facts: _Facts) -> bool:
+    uid = facts.record.startup_claim_uid
+    pending = PendingShutdown.read(facts.snapshot.slot) if uid else None
+    return pending is not None and pending.cancelled and pending.claim_uid == uid
+
+
+def _came_on(facts: _Facts) -> bool:
+    return has_come_on(facts.snapshot, facts.record)
+
+
+def _came_on_before_startup(facts: _Facts) -> bool:
+    snapshot, record = facts.snapshot, facts.record
+    claim = next((claim for claim in snapshot.claims if claim.uid == record.startup_claim_uid), None)
+    if claim is None or claim.status.power_requested_at is not None:
+        return False
+    return startup_job(snapshot, record) is None and _came_on(facts)
+
+
+def _came_on_after_release(facts: _Facts) -> bool:
+    claim = facts.claim
+    if claim is None or claim.wants_machine or claim.status.shutdown_job_name:
+        return False
+    return facts.record.claim_uid == claim.uid and _came_on(facts)
+
+
+def _booted_after_failed_shutdown(facts: _Facts) -> bool:
+    """A Job can fail although its command took effect."""
+    claim, node, shutdown = facts.claim, facts.snapshot.node, facts.snapshot.shutdown_record
+    if node is None or claim is None or claim.wants_machine or not claim.status.shutdown_job_name:
+        return False
+    if not _has_owner(facts) or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
+        return False
+    return facts.record.previous_boot_id not in {"", _boot(node)} and _came_on(facts)
+
+
+def _still_runs_for_claim(facts: _Facts) -> bool:
+    """The machine ignored its shutdown, and a new claim uses it."""
+    return facts.serving_claim_uid != "" and facts.snapshot.is_kubelet_running
+
+
+def _stopped_without_claim(facts: _Facts) -> bool:
+    if facts.claim is not None:
+        return False
+    inputs = facts.snapshot.decision_input()
+    return inputs.off_confirmed and not inputs.shutdown_pending and inputs.unrecorded_operation is None
+
+
+def _stopped_for_too_long(facts: _Facts) -> bool:
+    """A claim's machine is not just booting, and no operation is left that would record its own result."""
+    snapshot, claim = facts.snapshot, facts.claim
+    if claim is None or snapshot.unrecorded_operation() is not None:
+        return False
+    if not claim.wants_machine:
+        return missing_kubelet.is_overdue(snapshot, facts.settings)
+    deadline = reboot_deadline(snapshot, facts.settings)
+    return deadline is not None and snapshot.now >= deadline
+
+
+def _is_power_off_requested(facts: _Facts) -> bool:
+    """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
+    snapshot, record, claim = facts.snapshot, facts.record, facts.claim
+    if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
+        return True
+    if snapshot.is_reclaimed or record.has_resumed or (claim is not None and claim.wants_machine):
+        return False
+    if claim is None:
+        is_forced = snapshot.shutdown_record.in_progress and snapshot.takeover.is_forced
+        return is_forced or _was_force_deleted(snapshot, record.claim_uid)
+    deleted_at = claim.metadata.deletion_timestamp
+    is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
+    if not snapshot.has_pending_shutdown and not is_deleted_since_power_on:
+        return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
+    reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
+    has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
+    is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
+    return is_time_up or is_power_off_demanded(snapshot)
+
+
+def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
+    """Return whether a claim that requested the machine has vanished. Only a user removes such a claim's finalizer."""
+    pending, created = snapshot.orphaned_shutdown, snapshot.slot.metadata.creation_timestamp
+    if not claim_uid or pending is None or any(claim.uid == claim_uid for claim in snapshot.claims):
+        return False
+    # Annotations that are older than their slot were restored from a backup that did not include the claim.
+    return pending.pending_since is not None and created is not None and pending.pending_since >= created
+
+
+def _is_power_off_taken_back(facts: _Facts) -> bool:
+    snapshot, claim = facts.snapshot, facts.claim
+    if facts.record.overrides is None or claim is None or not claim.active or not snapshot.is_kubelet_running:
+        return False
+    is_requested = _is_power_off_requested(replace(facts, record=_manual_again(facts)))
+    return not is_requested and snapshot.takeover.stage is not Stage.MAYBE_SENT
+
+
+def _has_owner(facts: _Facts) -> bool:
+    return facts.snapshot.is_reclaimable
+
+
+def _runs_another_boot(facts: _Facts) -> bool:
+    return _has_booted_since(facts.snapshot, facts.record.reclaimed_boot_id)
+
+
+def _is_reclaimed_boot_back(facts: _Facts) -> bool:
+    record = facts.record
+    if record.reclaimed_boot_stage not in {BootStage.STOPPED, BootStage.RESUMED}:
+        return False
+    return _running_boot_id(facts.snapshot, record.reclaimed_boot_id) == _boot_id(record.reclaimed_boot_id)
+
+
+def _was_reclaimed_boot_running(facts: _Facts) -> bool:
+    return facts.record.reclaimed_boot_stage is BootStage.RUNNING
+
+
+def _is_newly_reclaimed_by_button(facts: _Facts) -> bool:
+    reclaim = facts.snapshot.reclaim
+    if facts.record.reclaimed_boot_id or reclaim is None or reclaim.deleting:
+        return False
+    return reclaim.spec.source is ReclaimSource.POWER_BUTTON and _running_boot_id(facts.snapshot, "") != ""
+
+
+# The table's results
+
+
+def _never_started(facts: _Facts) -> PowerOnRecord:
+    return replace(facts.record, state=PowerOnState.OFF, startup_claim_uid="")
+
+
+def _on_manually(facts: _Facts) -> PowerOnRecord:
+    return manual_record(facts.snapshot, facts.record, facts.settings)
+
+
+def _on_by_operator(facts: _Facts) -> PowerOnRecord:
+    record = _enter(PowerOnState.BY_OPERATOR, facts.snapshot, facts.record)
+    return replace(record, immediate_restarts=facts.record.immediate_restarts)
+
+
+def _on_by_owner(facts: _Facts) -> PowerOnRecord:
+    return replace(facts.record, state=PowerOnState.BY_OWNER)
+
+
+def _off(facts: _Facts) -> PowerOnRecord:
+    return _enter(PowerOnState.OFF, facts.snapshot, facts.record)
+
+
+def _lost(facts: _Facts) -> PowerOnRecord:
+    return _enter(PowerOnState.LOST, facts.snapshot, facts.record)
+
+
+def _overridden(facts: _Facts) -> PowerOnRecord:
+    return replace(_on_by_operator(facts), since=facts.record.since, overrides=facts.record.state)
+
+
+def _manual_again(facts: _Facts) -> PowerOnRecord:
+    assert facts.record.overrides is not None
+    return replace(facts.record, state=facts.record.overrides, overrides=None, had_owner=False)
+
+
+def _boot_forgotten(facts: _Facts) -> PowerOnRecord:
+    return facts.record.without_reclaimed_boot()
+
+
+def _boot_resumed(facts: _Facts) -> PowerOnRecord:
+    record = facts.record if facts.record.is_manual else _on_manually(facts)
+    return replace(record, state=PowerOnState.BY_OWNER, reclaimed_boot_stage=BootStage.RESUMED)
+
+
+def _boot_stopped(facts: _Facts) -> PowerOnRecord:
+    return replace(facts.record, reclaimed_boot_stage=BootStage.STOPPED)
+
+
+def _boot_remembered(facts: _Facts) -> PowerOnRecord:
+    assert facts.snapshot.node is not None
+    return replace(facts.record, reclaimed_boot_id=_boot(facts.snapshot.node), reclaimed_boot_stage=BootStage.RUNNING)
+
+
+# The table
+
+
+class Rule(NamedTuple):
+    """In one of these states, this evidence leads to this record."""
+
+    states: set[PowerOnState]
+    evidence: Callable[[_Facts], bool]
+    result: Callable[[_Facts], PowerOnRecord]
+
+
+_OPERATOR: Final = {PowerOnState.BY_OPERATOR}
+_MANUAL: Final = {PowerOnState.BY_OWNER, PowerOnState.BY_USER}
+_OFF: Final = {PowerOnState.SHUT_DOWN, PowerOnState.LOST, PowerOnState.OFF}
+_ANY: Final = set(PowerOnState)
+
+# fmt: off
+RULES: Final = (
+    (  # Did the operator's startup take place?
+        Rule(_ANY,      _was_startup_cancelled,        _never_started),
+    ),
+    (  # Has the machine come on or gone off?
+        Rule(_OFF,      _came_on,                      _on_manually),
+        Rule(_OFF,      _still_runs_for_claim,         _on_by_operator),
+        Rule(_OPERATOR, _came_on_before_startup,       _on_manually),
+        Rule(_OPERATOR, _came_on_after_release,        _on_manually),
+        Rule(_OPERATOR, _booted_after_failed_shutdown, _on_manually),
+        Rule(_OPERATOR, _stopped_without_claim,        _lost),
+        Rule(_OPERATOR, _stopped_for_too_long,         _lost),
+        Rule(_MANUAL,   _stopped_without_claim,        _off),
+    ),
+    (  # What has happened to the boot of a PowerButton reclaim?
+        Rule(_ANY,      _runs_another_boot,            _boot_forgotten),
+        Rule(_ANY,      _is_reclaimed_boot_back,       _boot_resumed),
+        Rule(_OFF,      _was_reclaimed_boot_running,   _boot_stopped),
+        Rule(_MANUAL,   _is_newly_reclaimed_by_button, _boot_remembered),
+    ),
+    (  # Does a request to power off override a manual power-on?
+        Rule(_MANUAL,   _is_power_off_requested,       _overridden),
+        Rule(_ANY,      _is_power_off_taken_back,      _manual_again),
+    ),
+    (  # Is there an owner? No rule undoes this, because `killIfCommands` disappears with a deleted schedule.
+        Rule(_MANUAL,   _has_owner,                    _on_by_owner),
+    ),
+)
+"""The groups apply in order. In each group, only the first matching rule applies."""
+# fmt: on
 
 
 def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
     """Return the slot's record, updated with the evidence in the snapshot."""
-    record = _stored_record(snapshot)
-    claim = snapshot.owning_claim
-    serving_claim_uid = claim.uid if claim is not None and claim.wants_machine and claim.committed else ""
+    facts = _Facts(snapshot, _stored_record(snapshot), settings)
+    for group in RULES:
+        for rule in group:
+            if facts.record.state in rule.states and rule.evidence(facts):
+                facts = _Facts(snapshot, rule.result(facts), settings)
+                break
+    return _with_owner_and_claim(facts)
 
-    if record.startup_claim_uid and _startup_was_cancelled(snapshot, record):
-        record = replace(record, state=PowerOnState.OFF, startup_claim_uid="")
-    was_off = record.is_off or _startup_has_sent_nothing(snapshot, record)
-    if (was_off and has_come_on(snapshot, record)) or _has_booted_after_claim(snapshot, record):
-        record = manual_record(snapshot, record, settings)
-    elif record.is_off and serving_claim_uid and snapshot.is_kubelet_running:
-        record = _operator_record(snapshot, record)  # The machine ignored its shutdown, and a new claim uses it.
-    elif not record.is_off and _counts_as_off(snapshot, record, settings):
-        state = PowerOnState.OFF if record.is_manual else PowerOnState.LOST
-        record = PowerOnRecord(state, _now(snapshot))
 
-    record = _with_power_off_request(snapshot, record)
+def _with_owner_and_claim(facts: _Facts) -> PowerOnRecord:
+    """Add what later snapshots no longer show once a schedule or claim is deleted."""
+    record, claim = facts.record, facts.claim
     if not record.is_manual:
         may_be_on = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST}
-        return replace(record, had_owner=may_be_on and snapshot.has_owner)
+        return replace(record, had_owner=may_be_on and facts.snapshot.has_owner)
     if claim is not None and claim.wants_machine:
         record = replace(record, had_pending_claim=source_of(claim) is MANUAL and not claim.committed)
-    # BY_OWNER never changes back, because `killIfCommands` disappears together with a deleted schedule.
-    state = PowerOnState.BY_OWNER if snapshot.is_reclaimable else record.state
-    return replace(record, state=state, claim_uid=serving_claim_uid)
+    return replace(record, claim_uid=facts.serving_claim_uid)
 
 
 def _stored_record(snapshot: SlotSnapshot) -> PowerOnRecord:
@@ -82,6 +322,9 @@ def _stored_record(snapshot: SlotSnapshot) -> PowerOnRecord:
     if is_shutting_down or any(map(snapshot.claim_needs_shutdown, started)):
         return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot))
     return PowerOnRecord(PowerOnState.OFF)
+
+
+# Power commands, and evidence that needs more than a snapshot
 
 
 def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
@@ -106,9 +349,8 @@ def manual_record(snapshot: SlotSnapshot, previous: PowerOnRecord, settings: Set
     if previous.since is None and not _came_on_after_slot_creation(snapshot):
         return PowerOnRecord(state)
     is_immediate = previous.state is PowerOnState.SHUT_DOWN and _may_still_return(snapshot, previous, settings)
-    return PowerOnRecord(
-        state, _now(snapshot), immediate_restarts=previous.immediate_restarts + 1 if is_immediate else 0
-    )
+    restarts = previous.immediate_restarts + 1 if is_immediate else 0
+    return replace(_enter(state, snapshot, previous), immediate_restarts=restarts)
 
 
 def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Settings) -> PowerOnRecord:
@@ -121,7 +363,9 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
         return record  # A power-on command does not change who powered a running machine on.
     # If a machine without an owner is found on, the operator's own earlier boot is hung and needs a power-off.
     may_be_hung = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST} and not snapshot.has_owner
-    record = PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), startup_claim_uid="" if may_be_hung else claim_uid)
+    record = _enter(PowerOnState.BY_OPERATOR, snapshot, record)
+    stage = BootStage.STOPPED if record.reclaimed_boot_id else None
+    record = replace(record, startup_claim_uid="" if may_be_hung else claim_uid, reclaimed_boot_stage=stage)
     return with_current_boot(replace(record, had_owner=snapshot.is_reclaimable), snapshot.node)
 
 
@@ -140,7 +384,7 @@ def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, 
     record = stored or PowerOnRecord(PowerOnState.OFF)
     record = record if record.previous_boot_id else with_current_boot(record, snapshot.node)
     return replace(
-        record,
+        record.without_reclaimed_boot(),
         state=PowerOnState.SHUT_DOWN,
         since=_now(snapshot),
         claim_uid="",
@@ -156,44 +400,6 @@ def startup_job(snapshot: SlotSnapshot, record: PowerOnRecord) -> Job | None:
     """Return the unsuspended startup Job of the record's `startup_claim_uid`, or None."""
     jobs = (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and not job.suspended)
     return next((job for job in jobs if is_requested_by(job, record.startup_claim_uid)), None)
-
-
-def _startup_was_cancelled(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    pending = PendingShutdown.read(snapshot.slot)
-    return pending is not None and pending.cancelled and pending.claim_uid == record.startup_claim_uid
-
-
-def _startup_has_sent_nothing(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    claim = next((claim for claim in snapshot.claims if claim.uid == record.startup_claim_uid), None)
-    return claim is not None and claim.status.power_requested_at is None and startup_job(snapshot, record) is None
-
-
-def _has_booted_after_claim(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    """Return whether the machine has a new boot although its claim no longer requests it."""
-    claim, node, shutdown = snapshot.owning_claim, snapshot.node, snapshot.shutdown_record
-    if record.state is not PowerOnState.BY_OPERATOR or node is None or claim is None or claim.wants_machine:
-        return False
-    if not claim.status.shutdown_job_name:
-        return record.claim_uid == claim.uid and has_come_on(snapshot, record)
-    # A Job can fail although its command took effect.
-    if not snapshot.is_reclaimable or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
-        return False
-    return record.previous_boot_id not in {"", _boot(node)} and has_come_on(snapshot, record)
-
-
-def _counts_as_off(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
-    """Return whether the heartbeat has stopped, and no operation is left that would record its own result."""
-    inputs, claim = snapshot.decision_input(), snapshot.owning_claim
-    if inputs.unrecorded_operation is not None:
-        return False
-    if claim is None:
-        return inputs.off_confirmed and not inputs.shutdown_pending
-    if record.is_manual:
-        return False
-    if not claim.wants_machine:
-        return missing_kubelet.is_overdue(snapshot, settings)
-    deadline = reboot_deadline(snapshot, settings)
-    return deadline is not None and snapshot.now >= deadline
 
 
 def reboot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
@@ -212,11 +418,16 @@ def with_boot_during_claim(inputs: IntentInput, record: PowerOnRecord) -> PowerO
     """Return the record with the current boot of a machine that the operator powered on for a ready claim.
 
     A new boot is a reboot while the claim is needed. If its release is only postponed, it is a manual power-on.
+    For a machine with an owner, that includes a running idle timeout.
     """
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    if record.state is not PowerOnState.BY_OPERATOR or not detects_wake(snapshot):
+    if record.state is not PowerOnState.BY_OPERATOR:
         return record
     if claim is None or not claim.wants_machine or claim.status.ready_at is None:
+        return record
+    if may_owner_have_booted(snapshot) and _is_only_idle(inputs):
+        return manual_record(snapshot, record, inputs.settings)
+    if not detects_wake(snapshot):
         return record
     if record.claim_uid == claim.uid and has_come_on(snapshot, record):
         intents = (expiry_intent(snapshot, claim), *inputs.intents())
@@ -224,6 +435,20 @@ def with_boot_during_claim(inputs: IntentInput, record: PowerOnRecord) -> PowerO
         if inputs.operator.schedule_objection(snapshot, claim) or any(releases):
             return manual_record(snapshot, record, inputs.settings)
     return with_current_boot(replace(record, claim_uid=claim.uid), snapshot.node)
+
+
+def may_owner_have_booted(snapshot: SlotSnapshot) -> bool:
+    """Return whether a machine with an owner has a new boot during its claim, and the record does not show it yet."""
+    record, claim = snapshot.power_on_record, snapshot.owning_claim
+    if record is None or claim is None or record.claim_uid != claim.uid or not snapshot.is_reclaimable:
+        return False
+    return _has_booted_since(snapshot, record.previous_boot_id)
+
+
+def _is_only_idle(inputs: IntentInput) -> bool:
+    snapshot, schedules = inputs.snapshot, inputs.operator.schedules
+    is_scheduled = schedules is not None and schedules.requires_machine(snapshot.schedules, snapshot.now)
+    return not is_scheduled and any(intent.booted_while_idle for intent in inputs.intents())
 
 
 def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
@@ -238,8 +463,29 @@ def _may_still_return(snapshot: SlotSnapshot, record: PowerOnRecord, settings: S
     return record.since is not None and snapshot.now <= record.since + timedelta(seconds=boot_time)
 
 
-def _operator_record(snapshot: SlotSnapshot, previous: PowerOnRecord) -> PowerOnRecord:
-    return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), immediate_restarts=previous.immediate_restarts)
+def _enter(state: PowerOnState, snapshot: SlotSnapshot, previous: PowerOnRecord) -> PowerOnRecord:
+    return PowerOnRecord(state, _now(snapshot)).with_reclaimed_boot_of(previous)
+
+
+def _has_booted_since(snapshot: SlotSnapshot, boot: str) -> bool:
+    return _boot_id(boot) != "" and _running_boot_id(snapshot, boot) not in {"", _boot_id(boot)}
+
+
+def _running_boot_id(snapshot: SlotSnapshot, earlier_boot: str) -> str:
+    """Return the Node's boot ID, or "" if its status may be left over from `earlier_boot`.
+
+    A kubelet can renew its Lease before it updates that status, and reports Ready=False when it shuts down.
+    """
+    node = snapshot.node
+    if node is None or node.status_unknown or snapshot.is_foreign_node or not snapshot.is_kubelet_running:
+        return ""
+    is_current = snapshot.power is PowerState.ON or snapshot.heartbeat is Heartbeat.ALIVE or _boot(node) != earlier_boot
+    return _boot_id(_boot(node)) if is_current else ""
+
+
+def _boot_id(boot: str) -> str:
+    """Drop the UID from a result of `_boot`. A kubelet that restarts after a suspend may register a new Node."""
+    return boot.partition("/")[2]
 
 
 def _boot(node: CoreNode) -> str:
@@ -268,44 +514,31 @@ def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
     return bool(is_released) or is_kill_switch_on(snapshot) or snapshot.takeover.is_forced
 
 
-def _with_power_off_request(snapshot: SlotSnapshot, record: PowerOnRecord) -> PowerOnRecord:
-    """Let a request to power off override a manual power-on, until that request is taken back."""
-    if record.is_manual and _is_power_off_requested(snapshot, record):
-        return replace(_operator_record(snapshot, record), since=record.since, overrides=record.state)
-    claim = snapshot.owning_claim
-    if record.overrides is None or claim is None or not claim.active or snapshot.takeover.stage is Stage.MAYBE_SENT:
-        return record
-    manual = replace(record, state=record.overrides, overrides=None, had_owner=False)
-    return manual if snapshot.is_kubelet_running and not _is_power_off_requested(snapshot, manual) else record
+def button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
+    """Return when a PowerButton reclaim ends because the machine has had time to reboot, or None if it does not."""
+    record, group, ready = current_record(snapshot, settings), snapshot.group, snapshot.node_ready_condition
+    if record.has_resumed or not snapshot.decision_input().off_confirmed:
+        return None
+    off_since = (record.since if record.is_off else None) or (ready.last_transition_time if ready else None)
+    seconds = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
+    seconds += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
+    return off_since + timedelta(seconds=seconds) if off_since and off_since <= snapshot.now else snapshot.now
 
 
-def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
-    if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
-        return True
-    claim = snapshot.owning_claim
-    if snapshot.is_reclaimed or (claim is not None and claim.wants_machine):
-        return False
-    if claim is None:
-        is_forced = snapshot.shutdown_record.in_progress and snapshot.takeover.is_forced
-        return is_forced or _was_force_deleted(snapshot, record.claim_uid)
-    deleted_at = claim.metadata.deletion_timestamp
-    is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
-    if not snapshot.has_pending_shutdown and not is_deleted_since_power_on:
-        return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
-    reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
-    has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
-    is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
-    return is_time_up or is_power_off_demanded(snapshot)
+def button_reclaim_reason(snapshot: SlotSnapshot) -> str:
+    """Return the `spec.reason` of a PowerButton reclaim, which every view of the machine shows."""
+    if snapshot.power_on_record is None or not snapshot.power_on_record.has_resumed:
+        return "the machine was powered on manually"
+    return (
+        "the machine resumed from its owner's suspend, so it stays reclaimed, even while off, until it boots again or "
+        f"you run `homelab-autoscaler return {snapshot.slot.name}`"
+    )
 
 
-def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
-    """Return whether a claim that requested the machine has vanished. Only a user removes such a claim's finalizer."""
-    pending, created = snapshot.orphaned_shutdown, snapshot.slot.metadata.creation_timestamp
-    if not claim_uid or pending is None or any(claim.uid == claim_uid for claim in snapshot.claims):
-        return False
-    # Annotations that are older than their slot were restored from a backup that did not include the claim.
-    return pending.pending_since is not None and created is not None and pending.pending_since >= created
+def may_window_end_reclaim(snapshot: SlotSnapshot) -> bool:
+    """Return whether a window may end a PowerButton reclaim. During a reboot, its startup would take over the boot."""
+    stage = snapshot.power_on_record.reclaimed_boot_stage if snapshot.power_on_record else None
+    return snapshot.power is PowerState.ON and stage in {None, BootStage.RUNNING}
 
 
 def keep_for(snapshot: SlotSnapshot) -> timedelta | None:
