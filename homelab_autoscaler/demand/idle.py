@@ -282,7 +282,11 @@ def plan_releases(
 def _activity_wait(view: ClusterView, candidate: Candidate, now: datetime) -> Condition | None:
     """Return why the activity check delays a release that is due. The shutdown guards handle a silent machine."""
     node = view.node_of(candidate.slot) if candidate.is_due(now) else None
-    return None if node is None or node.status_unknown else activity.find_wait(candidate.slot, now)
+    if node is None or node.status_unknown:
+        return None
+    record = PowerOnRecord.read(candidate.slot)
+    is_owners = record is not None and record.state is PowerOnState.BY_OWNER  # A reclaim follows, not a power-off.
+    return None if is_owners else activity.find_wait(candidate.slot, now)
 
 
 def is_only_idle(usage: Usage, candidate: Candidate, inputs: IntentInput) -> bool:

@@ -154,7 +154,8 @@ class CommandOutput(NamedTuple):
             return []
         listing = next((line for line in self.stdout.splitlines() if _LIST_SIGNATURE in line), b"")
         found = [
-            f"{json_text(entry, _WHO)}: {json_text(entry, _WHY)}"
+            # By default, "who" is a whole command line, which may contain a password.
+            f"{json_text(entry, _WHO).partition(' ')[0]}: {json_text(entry, _WHY)}"
             for entry in json_list(decode_json(listing), "data", 0)
             if json_text(entry, _MODE) == "block" and what in json_text(entry, _WHAT).split(":")
         ]

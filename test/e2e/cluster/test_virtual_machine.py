@@ -138,7 +138,7 @@ def wait_until_in_use(pool, guest, reason):
         if not guest.is_on():
             pytest.fail(f"powered off although {reason}: {status}")
         conditions = {(c["type"], c["status"]): c.get("message") for c in status["conditions"]}
-        return conditions.get(("InUse", "True"), conditions)
+        return conditions.get(("Waiting", "True"), conditions)
 
     wait_for_value(guest.cluster, message, f"in use: {reason}")
 
@@ -327,7 +327,7 @@ def test_activity_check_keeps_the_machine_on_until_use_ends_or_is_overridden(
         workload.scale(0)
         wait_until_in_use(pool, guest, LOGIN)
         assert f"in use: {LOGIN}" in installation.command("status")
-        assert f"in use: {LOGIN}" in installation.command("explain", guest.name)
+        assert LOGIN in " ".join(installation.command("explain", guest.name).split())
         guest.run("tmux new-session -d sleep 1d")  # Each use starts before the previous one ends.
     wait_until_in_use(pool, guest, "root is running sleep")
 

@@ -416,6 +416,15 @@ def test_owner_who_reboots_from_another_system_during_a_wake_keeps_the_machine(c
     assert shutdown_count(cluster) == 0
 
 
+@pytest.mark.exhaustive
+def test_use_does_not_delay_the_reclaim_after_the_owners_boot(cluster, use):
+    use.login = "alice has a graphical session"
+    boot(cluster, {"killIfCommands": ["steam"]})
+    wait_for_reason(cluster, use.login)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    wait_for_reason(cluster, "in use by its owner", within=60)
+
+
 def cli_clock(cluster):
     return SimpleNamespace(now=cluster.clock.now, monotonic=cluster.clock.monotonic, sleep=cluster.run)
 

@@ -347,6 +347,14 @@ spec:
           expr: 'time() - min by (group, slot, stray_pod) (homelab_autoscaler_slot_stray_pod_since_timestamp_seconds) > 86400'
           labels:
             severity: warning
+        - alert: HomelabAutoscalerKeptOnByActivity
+          annotations:
+            description: 'For a day, the machine has been in use or its check has failed. Run "homelab-autoscaler explain {{ "{{" }} $labels.slot }}" for the reason.'
+            runbook_url: 'docs/guides/monitoring.md#keptonbyactivity'
+            summary: 'The activity check keeps machine {{ "{{" }} $labels.slot }} on ({{ "{{" }} $labels.reason }})'
+          expr: 'time() - min by (group, slot, reason) (homelab_autoscaler_slot_in_use_since_timestamp_seconds) > 86400'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerClusterAutoscalerDisconnected
           annotations:
             description: 'Pending pods do not start machines, and idle machines stay on. Check Cluster Autoscaler''s pod and its certificate.'

@@ -1737,6 +1737,9 @@ spec:
           - nodes
         scope: '*'
   validations:
+    - expression: '!(''infra.homecluster.dev/activity-record'' in variables.after) || ''infra.homecluster.dev/activity-record'' in variables.before && variables.before[''infra.homecluster.dev/activity-record''] == variables.after[''infra.homecluster.dev/activity-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/activity-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim'' in variables.before && variables.before[''infra.homecluster.dev/last-reclaim''] == variables.after[''infra.homecluster.dev/last-reclaim'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/last-reclaim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden

@@ -101,9 +101,11 @@ class Network(threading.local):
             is_closed=lambda: not self._computer.is_reachable, abort=lambda: None, create_session=self._run_command
         )
 
-    async def _run_command(self, create_session: Any, *_: object, **__: object) -> Any:
+    async def _run_command(self, create_session: Any, command: str, **__: object) -> Any:
         session = create_session()
         self._household.judges[self._computer.name].check_power_off_command()
+        if "--ignore-inhibitors" in command:
+            self._computer.inhibited_until = 0
         if self._is_inhibited():
             self._household.counts["refusals"] += 1
             session.data_received(_INHIBITORS, None)
