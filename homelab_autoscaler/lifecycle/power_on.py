@@ -530,8 +530,8 @@ def button_reclaim_reason(snapshot: SlotSnapshot) -> str:
     if snapshot.power_on_record is None or not snapshot.power_on_record.has_resumed:
         return "the machine was powered on manually"
     return (
-        "the machine resumed from its owner's suspend, so it stays reclaimed, even while off, until it boots again or "
-        f"you run `homelab-autoscaler return {snapshot.slot.name}`"
+        "the machine came back from a suspend or network outage, so it stays reclaimed, even while off, until it boots "
+        f"again or you run `homelab-autoscaler return {snapshot.slot.name}`"
     )
 
 

@@ -93,7 +93,9 @@ def test_cordoned_node_survives_adoption(pool, installation, cluster, workload, 
     installation.doctor()
 
 
-def test_workstation_stays_on_when_its_owner_powers_it_on_directly_after_a_shutdown(pool, cluster, machines):
+def test_workstation_stays_on_when_its_owner_powers_it_on_directly_after_a_shutdown(
+    pool, installation, cluster, machines
+):
     machine = machines[0]
     pool.define(machine, driver=True, killIfCommands=["comm:e2e-game"])
     pool.create_claim(machine)
@@ -112,6 +114,8 @@ def test_workstation_stays_on_when_its_owner_powers_it_on_directly_after_a_shutd
     assert machine.node()["spec"]["unschedulable"]
     assert (machine.is_on(), pool.commands(machine)) == (True, ["on", "off"])
     set_power_manually(machine, on=False)
+    cluster.until("the heartbeat has stopped", lambda: not condition_is(machine.node(), "Ready"))
+    installation.command("return", machine.name, IN_POOLS)  # The reclaim would wait for a reboot.
     cluster.until("the reclaim has ended", lambda: not cluster.items(RECLAIMS))
 
 
@@ -133,6 +137,8 @@ def test_workstation_stays_on_while_its_kubelet_is_missing(pool, installation, c
     assert not condition_is(pool.slot(machine), "NeedsHuman")
     assert (machine.is_on(), pool.commands(machine)) == (True, ["on"])
     set_power_manually(machine, on=False)
+    cluster.until("the heartbeat has stopped", lambda: not condition_is(machine.node(), "Ready"))
+    installation.command("return", machine.name, IN_POOLS)
     cluster.until("the reclaim has ended", lambda: not cluster.items(RECLAIMS))
     installation.doctor()
 

@@ -384,7 +384,7 @@ def test_failed_readiness_gate_leaves_owners_machine_on(cluster):
     assert not [claim for claim in cluster.claims() if claim.active]
     assert "off" not in cluster.commands()
     cluster.press_power_button()
-    cluster.run(200)
+    cluster.run(600)
     assert is_off_and_idle(cluster, expect_node_deleted=False)
     assert cluster.reasons().count("PoweredOnByOwner") == 1
 

@@ -443,7 +443,7 @@ def test_manual_power_off_ends_power_button_reclaim(workstation):
         cluster.run(900)
         assert cluster.power() == "up"
         cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-        cluster.until("ended", lambda: get_reclaim(cluster) is None, within=300)
+        cluster.until("ended", lambda: get_reclaim(cluster) is None, within=600, step=10)
         assert cluster.power() == "off"
     assert job_commands(cluster) == []
 

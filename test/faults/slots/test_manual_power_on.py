@@ -217,5 +217,7 @@ def test_owners_machine_rejoins_without_a_power_cycle_after_a_long_network_parti
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.until("the next claim tried a startup", lambda: job_commands(cluster), step=30)
     cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.run(60)
+    cluster.client.delete(NodeReclaim, "m", NAMESPACE)  # The partition looks like a suspend.
     cluster.until("ready", lambda: any(claim.phase == "ready" for claim in cluster.claims()), step=10)
     assert job_commands(cluster) == ["on"]

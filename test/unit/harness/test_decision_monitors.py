@@ -242,7 +242,7 @@ def test_reclaim_without_power_button_is_detected(history, is_violation):
 def test_machine_that_a_job_starts_is_the_owners_only_with_the_reclaimed_boot_id(boot_id, was_asleep):
     def started():
         history = press_button(with_owner()).put("node", "node-m", by="", status={"nodeInfo": {"bootID": "first"}})
-        history = reclaim_for_owner(history).power("off").delete("reclaim", "m")
+        history = reclaim_for_owner(history).power("off").delete("reclaim", "m").delete("node", "node-m")
         return release(boot(history).put("node", "node-m", by="", status={"nodeInfo": {"bootID": boot_id}}))
 
     assert detects(NoPowerOffUnderOwner, shut_down(started())) == was_asleep

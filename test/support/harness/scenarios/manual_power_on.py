@@ -105,6 +105,8 @@ MANUAL_POWER_ON_SCENARIOS: Final = (
         before=_owner_powers_on,
         machine={"suspends": True},
         wait_for_end=_wait_until_left_to_owner,
+        # The reclaim may end the claim before the readiness gate has labelled the Node.
+        benign=(r"node .* metadata\.labels\..*/node", r"node .* spec\.providerID"),
     ),
     _scenario(
         window_borrows_owners_machine,
