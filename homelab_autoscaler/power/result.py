@@ -38,8 +38,11 @@ class Activity(StrEnum):
     """The answer of an activity check."""
 
     IDLE = "Idle"
+    """Nothing uses the machine."""
     IN_USE = "InUse"
+    """A person or a program uses the machine."""
     UNKNOWN = "Unknown"
+    """The check failed."""
     UNREACHABLE = "Unreachable"
     """Unknown, because the check could not connect."""
 

@@ -244,7 +244,7 @@ class ClaimCondition(ConditionType):
     PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
     LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
     STARTUP_PAUSED = "StartupPaused", Polarity.NOTICE_IF_TRUE
-    WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"
+    WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken", "ActivityUnknown"
     REQUEST_DENIED = "RequestDenied", Polarity.PROBLEM_IF_TRUE
     JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
     """Why the last Job failed, as reported by its power driver or by Kubernetes."""

@@ -11,6 +11,7 @@ from datetime import timedelta
 
 import pytest
 from upstream.homelab_state import hold_lease
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import job_commands
@@ -527,7 +528,38 @@ def check_recovering(cluster, operation):
     assert not created_jobs(cluster, operation)
 
 
+def check_in_use(cluster, operation):
+    """A node that was cordoned before the use began accepts pods again."""
+    prepare_operation(cluster, operation, slot=redfish_slot_spec("m") | {"activityCheck": ACTIVITY_CHECK})()
+    cluster.until("cordoned", lambda: cluster.node().spec.unschedulable)
+    cluster.scripts.use["m"].login = "alice is logged in"
+    cluster.run(30)
+    assert (cluster.power(), cluster.node().spec.unschedulable) == ("up", False)
+
+
+def check_activity_unchecked(cluster, operation):
+    """The node is not cordoned before the check has answered."""
+    cluster.set_power_script("query", "m", commands_sent=0, hangs=True)
+    prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK})()
+    cluster.run(30)
+    assert not cluster.node().spec.unschedulable
+
+
+def check_silent_after_use(cluster, operation):
+    """A shutdown that waits for the end of a login is cancelled if the machine goes silent."""
+    cluster.scripts.use["m"].login = "alice is logged in"
+    prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK})
+    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    cluster.run(30)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(150)
+    assert (cluster.claims(), created_jobs(cluster, operation)) == ([], [])
+
+
 SCENARIOS = {
+    shutdown_guards.in_use: check_in_use,
+    shutdown_guards.activity_unchecked: check_activity_unchecked,
+    shutdown_guards.silent_after_use: check_silent_after_use,
     common_guards.ups_unread: check_ups_unread,
     startup_guards.power_cut: check_power_cut,
     shutdown_guards.recovering: check_recovering,

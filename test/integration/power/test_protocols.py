@@ -238,7 +238,7 @@ def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arri
     assert_result(run("snmp", pdu, "read"), f"ConnectError: no SNMP response from {address} ")
     assert_result(run("snmp", pdu, "power_on"), "UnconfirmedError: no response to the command")
     assert_result(
-        run("proxmox", {"address": f"http://{address}", **VM[1]}, "power_on"), "ConnectError: (Connection refused)"
+        run("proxmox", {"address": f"http://{address}", **VM[1]}, "power_on"), "NoConnectionError: (Connection refused)"
     )
     assert_result(
         run("mqtt", {"broker": f"mqtt://{address}", **TOPICS}, "read"), f"ConnectError: cannot connect to {address} "
