@@ -44,22 +44,22 @@ MAX_ANSWER_AGE_FOR_SCRIPT: Final = timedelta(seconds=10)
 
 
 def find_wait(
-    slot: Node, now: datetime, max_age: timedelta = MAX_ANSWER_AGE, *, kubelet_silent: bool = False
+    slot: Node, now: datetime, max_age: timedelta = MAX_ANSWER_AGE, *, heartbeat_lost: bool = False
 ) -> Condition | None:
     """Return why the check keeps the machine on, or None. `CHECKING` means that a new answer is needed now."""
     if slot.spec.activity_check is None:
         return None
     record = ActivityRecord.read(slot)
-    applies = record.kubelet_silent == kubelet_silent and record.ignored_logins == _ignores_logins(slot, now)
+    applies = record.heartbeat_lost == heartbeat_lost and record.ignored_logins == _ignores_logins(slot, now)
     if record.answer is None or record.answered_at is None or not applies:
         return CHECKING
     if record.answer is Activity.IN_USE:
         return new_condition(SlotCondition.WAITING, True, IN_USE, f"in use: {record.message}")
-    is_hung_or_off = record.answer is Activity.UNREACHABLE and kubelet_silent and not record.last_seen_in_use
+    is_hung_or_off = record.answer is Activity.UNREACHABLE and heartbeat_lost and not record.last_seen_in_use
     if record.answer is not Activity.IDLE and not is_hung_or_off:
         message = f"it may be in use, because its activity check failed: {record.message}"
         return new_condition(SlotCondition.WAITING, True, UNKNOWN, message)
-    if record.recently_used and not is_hung_or_off and _active_test(slot, now) is None:
+    if record.needs_two_idle_answers and not is_hung_or_off and _active_test(slot, now) is None:
         return new_condition(SlotCondition.WAITING, True, IN_USE, _RECENTLY_USED)
     return None if now - record.answered_at <= max_age else CHECKING
 
@@ -68,15 +68,17 @@ def find_shutdown_wait(snapshot: SlotSnapshot, max_age: timedelta = MAX_ANSWER_A
     """Like `find_wait`, for a machine that no claim requests."""
     if snapshot.slot.spec.activity_check is None or snapshot.overrides_use:
         return None
-    return find_wait(snapshot.slot, snapshot.now, max_age, kubelet_silent=bool(snapshot.heartbeat_lost))
+    return find_wait(snapshot.slot, snapshot.now, max_age, heartbeat_lost=bool(snapshot.heartbeat_lost))
 
 
 def find_job_wait(snapshot: SlotSnapshot) -> Condition | None:
     """Like `find_shutdown_wait`, directly before the Job starts."""
-    return find_shutdown_wait(snapshot, MAX_ANSWER_AGE_FOR_SCRIPT if runs_script(snapshot.slot) else MAX_ANSWER_AGE)
+    return find_shutdown_wait(
+        snapshot, MAX_ANSWER_AGE_FOR_SCRIPT if _has_user_container(snapshot.slot) else MAX_ANSWER_AGE
+    )
 
 
-def runs_script(slot: Node) -> bool:
+def _has_user_container(slot: Node) -> bool:
     """Return whether the shutdown Job begins with a user's container, which does not run the check."""
     shutdown = slot.spec.power.shutdown if slot.spec.power else None
     return slot.spec.shutdown_pod_spec is not None or (shutdown is not None and shutdown.before is not None)
@@ -105,17 +107,19 @@ def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, se
         message=result.message,
         answered_at=at,
         job_uid=job.uid,
-        kubelet_silent=bool(snapshot.heartbeat_lost),
+        heartbeat_lost=bool(snapshot.heartbeat_lost),
         ignored_logins=bool(request and request.check and request.check.ignores_logins),
     )
     if record.answer is Activity.IN_USE:
-        return replace(record, last_seen_in_use=True, recently_used=True)
+        return replace(record, last_seen_in_use=True, needs_two_idle_answers=True)
     if record.answer is not Activity.IDLE or record.ignored_logins:
         return record
     # Two answers in quick succession could both fall into one short logout.
     is_apart = (at - (previous.answered_at or at)).total_seconds() >= settings.activity_interval / 2
     is_second = previous.answer is Activity.IDLE and not previous.ignored_logins and is_apart
-    return replace(record, last_seen_in_use=False, recently_used=previous.recently_used and not is_second)
+    return replace(
+        record, last_seen_in_use=False, needs_two_idle_answers=previous.needs_two_idle_answers and not is_second
+    )
 
 
 def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:

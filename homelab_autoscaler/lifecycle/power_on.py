@@ -121,7 +121,7 @@ def _stopped_for_too_long(facts: _Facts) -> bool:
     return deadline is not None and snapshot.now >= deadline
 
 
-def _is_power_off_requested(facts: _Facts) -> bool:
+def _is_manual_boot_overridden(facts: _Facts) -> bool:
     """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
     snapshot, record, claim = facts.snapshot, facts.record, facts.claim
     if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
@@ -154,7 +154,7 @@ def _is_power_off_taken_back(facts: _Facts) -> bool:
     snapshot, claim = facts.snapshot, facts.claim
     if facts.record.overrides is None or claim is None or not claim.active or not snapshot.is_kubelet_running:
         return False
-    is_requested = _is_power_off_requested(replace(facts, record=_manual_again(facts)))
+    is_requested = _is_manual_boot_overridden(replace(facts, record=_manual_again(facts)))
     return not is_requested and snapshot.takeover.stage is not Stage.MAYBE_SENT
 
 
@@ -277,7 +277,7 @@ RULES: Final = (
         Rule(_MANUAL,   _is_newly_reclaimed_by_button, _boot_remembered),
     ),
     (  # Does a request to power off override a manual power-on?
-        Rule(_MANUAL,   _is_power_off_requested,       _overridden),
+        Rule(_MANUAL,   _is_manual_boot_overridden,    _overridden),
         Rule(_ANY,      _is_power_off_taken_back,      _manual_again),
     ),
     (  # Is there an owner? No rule undoes this, because `killIfCommands` disappears with a deleted schedule.

@@ -259,7 +259,7 @@ class SlotObjects:
         if not record.last_seen_in_use or record.answer is None or not self.heartbeat_lost or self.overrides_use:
             return False
         # A machine that still answers its check has only lost its kubelet.
-        return record.answer is Activity.UNREACHABLE or not record.kubelet_silent
+        return record.answer is Activity.UNREACHABLE or not record.heartbeat_lost
 
     # Reclaim and return
 

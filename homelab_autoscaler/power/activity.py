@@ -65,7 +65,7 @@ class IdleGuard:
         self._check = check
         self._context = context
         self._allowed_until = -math.inf
-        self._answer_time = 0.0
+        self._last_check_seconds = 0.0
         self.is_reported_off = False
 
     def require_idle(self, *, is_shutting_down: bool) -> None:
@@ -77,12 +77,12 @@ class IdleGuard:
         if asked_at <= self._allowed_until:
             return
         if is_shutting_down or self.is_reported_off:
-            timeout = min(_SHUTTING_DOWN_TIMEOUT + self._answer_time, context.query_timeout())
+            timeout = min(_SHUTTING_DOWN_TIMEOUT + self._last_check_seconds, context.query_timeout())
             answer = _ask_once(self._check, context, asked_at + timeout)
             is_allowed = answer.activity is not Activity.IN_USE
         else:
             answer = ask(self._check, context, asked_at + context.request_timeout())
-            self._answer_time = context.clock.monotonic() - asked_at
+            self._last_check_seconds = context.clock.monotonic() - asked_at
             is_excused = answer.activity is Activity.UNREACHABLE and self._check.allows_unreachable
             is_allowed = answer.activity is Activity.IDLE or is_excused
         context.activity = None if is_allowed else answer.activity

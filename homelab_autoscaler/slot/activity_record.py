@@ -17,7 +17,7 @@ class ActivityRecord(RecordWithDefaults):
     operator_only = True
 
     due_since: Time | None = None
-    """Since when the machine would have been released or powered off without the check."""
+    """When the claim's release or the power-off became due."""
     answer: Activity | None = None
     """The latest answer since then."""
     message: Text = ""
@@ -26,20 +26,22 @@ class ActivityRecord(RecordWithDefaults):
     """When the Job with that answer ended."""
     job_uid: Text = ""
     """That Job, so that its answer counts only once."""
-    kubelet_silent: Flag = False
+    heartbeat_lost: Flag = False
     """The kubelet had no heartbeat at that time."""
     ignored_logins: Flag = False
     """The check ignored logins, for a power test."""
     last_seen_in_use: Flag = False
-    """The last check that worked found the machine in use."""
-    recently_used: Flag = False
+    """The last check that worked found the machine in use. An idle answer that ignored logins does not count."""
+    needs_two_idle_answers: Flag = False
     """The machine was in use, and has not been idle for two checks in a row since."""
 
     @property
     def reports_use_or_failure(self) -> bool:
         """Whether the latest answer is in use, unknown, or only the first idle one after use."""
-        return self.answer is not None and (self.answer is not Activity.IDLE or self.recently_used)
+        return self.answer is not None and (self.answer is not Activity.IDLE or self.needs_two_idle_answers)
 
     def without_answer(self) -> ActivityRecord:
         """Return the record for a machine that is needed again or is off. Only its past use still matters."""
-        return ActivityRecord(last_seen_in_use=self.last_seen_in_use, recently_used=self.recently_used)
+        return ActivityRecord(
+            last_seen_in_use=self.last_seen_in_use, needs_two_idle_answers=self.needs_two_idle_answers
+        )

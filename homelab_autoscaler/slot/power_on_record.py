@@ -38,6 +38,7 @@ class BootStage(StrEnum):
     """What has happened to the boot of a PowerButton reclaim."""
 
     RUNNING = "Running"
+    """It has had a heartbeat since the reclaim began."""
     STOPPED = "Stopped"
     """Its heartbeat has stopped. The machine may be off, rebooting or asleep."""
     RESUMED = "Resumed"

@@ -38,7 +38,9 @@ def define_check(session: Session, slot: Node, *, requested: bool) -> JsonObject
     if not (logins or requested or flags or terminal.confirm(question, default=False)):
         terminal.print(f"  {slot.name} can be powered off while it is in use. To prevent that, add --activity-check.")
         return None
-    settings = {name: login[name] for login in logins[:1] for name in ("host", "port", "hostKey") if name in login}
+    settings: JsonObject = {
+        name: login[name] for login in logins[:1] for name in ("host", "port", "hostKey") if name in login
+    }
     settings |= {"user": _setting({}, "user"), "secretName": f"{slot.group}-activity-check"} | flags
     _discover_server(session, node, settings)
     if not settings.get("allowSharedUser") and any(login.get("user", "root") == settings["user"] for login in logins):
