@@ -126,7 +126,8 @@ def test_login_counts_for_an_hour_after_its_last_input(machine):
 
 
 @pytest.mark.parametrize(
-    "shell", ["sudo -i", "sudo su -", "bash -l; exit", "tmux new \\; set status-interval 1", "SCREENDIR=~/s screen -q"]
+    "shell",
+    ["sudo -i", "sudo su -", "bash -l -o vi; exit", "tmux new \\; set status-interval 1", "SCREENDIR=~/s screen -q"],
 )
 def test_forgotten_shell_is_idle_until_it_runs_a_program(machine, shell):
     machine.log_in(shell)
@@ -134,6 +135,23 @@ def test_forgotten_shell_is_idle_until_it_runs_a_program(machine, shell):
     machine.expect("idle")
     machine.type("sleep 1d")
     machine.expect(f"in use: {'root' if 'sudo' in shell else 'alice'} is running sleep", "--ignore-logins")
+
+
+def test_forgotten_dash_is_idle_after_its_background_job_ends(machine):
+    machine.start("ssh -tt alice@host dash")
+    machine.type("sleep 1d &")
+    machine.expect("in use: alice is running sleep", "--ignore-logins")
+    machine.run("kill $(pgrep -x sleep)")
+    machine.until("pgrep -r Z -x sleep")
+    machine.set_last_input(61)
+    assert machine.answer() == "idle"
+
+
+def test_login_prompt_on_a_pseudo_terminal_is_idle(machine):
+    """The consoles of an LXC guest are pseudo-terminals."""
+    machine.run("tmux new -d agetty - xterm")
+    machine.until("pgrep -x agetty")
+    assert machine.answer() == "idle"
 
 
 @pytest.mark.parametrize(
