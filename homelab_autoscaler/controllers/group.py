@@ -38,6 +38,7 @@ from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
 from homelab_autoscaler.runtime.cache import CacheNotStartedError
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -296,7 +297,10 @@ def _pool_health(running: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupH
 
 
 def _has_failed_shutdown(slot: Node) -> bool:
-    reasons = {entry.reason for entry in SlotCondition.abnormal(slot.status.conditions)}
+    problems = SlotCondition.abnormal(slot.status.conditions)
+    reasons = {entry.reason for entry in problems}
+    if ActivityRecord.read(slot).due_since and SlotCondition.REQUEST_DENIED in {entry.type for entry in problems}:
+        return True  # The Job of its activity check cannot be created.
     return not reasons.isdisjoint({events.SHUTDOWN_JOB_FAILED, events.SHUTDOWN_ATTEMPT_LIMIT_REACHED, activity.UNKNOWN})
 
 

@@ -20,6 +20,7 @@ from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
 
 if TYPE_CHECKING:
@@ -55,11 +56,11 @@ def find_wait(
         return CHECKING
     if record.answer is Activity.IN_USE:
         return new_condition(SlotCondition.WAITING, True, IN_USE, f"in use: {record.message}")
-    is_hung_or_off = record.answer is Activity.UNREACHABLE and heartbeat_lost and not record.last_seen_in_use
+    is_hung_or_off = record.answer is Activity.UNREACHABLE and heartbeat_lost and not record.recently_used
     if record.answer is not Activity.IDLE and not is_hung_or_off:
         message = f"it may be in use, because its activity check failed: {record.message}"
         return new_condition(SlotCondition.WAITING, True, UNKNOWN, message)
-    if record.needs_two_idle_answers and not is_hung_or_off and _active_test(slot, now) is None:
+    if record.recently_used and _active_test(slot, now) is None:
         return new_condition(SlotCondition.WAITING, True, IN_USE, _RECENTLY_USED)
     return None if now - record.answered_at <= max_age else CHECKING
 
@@ -74,11 +75,19 @@ def find_shutdown_wait(snapshot: SlotSnapshot, max_age: timedelta = MAX_ANSWER_A
 def find_job_wait(snapshot: SlotSnapshot) -> Condition | None:
     """Like `find_shutdown_wait`, directly before the Job starts."""
     return find_shutdown_wait(
-        snapshot, MAX_ANSWER_AGE_FOR_SCRIPT if _has_user_container(snapshot.slot) else MAX_ANSWER_AGE
+        snapshot, MAX_ANSWER_AGE_FOR_SCRIPT if has_user_container(snapshot.slot) else MAX_ANSWER_AGE
     )
 
 
-def _has_user_container(slot: Node) -> bool:
+def find_running_job_wait(snapshot: SlotSnapshot, job: Job) -> Condition | None:
+    """Like `find_shutdown_wait`, for a Job whose pod is starting. The end of an override also stops that Job."""
+    request = power_request_of(job)
+    if request is not None and request.check is None and current_check(snapshot) is not None:
+        return CHECKING
+    return find_shutdown_wait(snapshot, timedelta.max)
+
+
+def has_user_container(slot: Node) -> bool:
     """Return whether the shutdown Job begins with a user's container, which does not run the check."""
     shutdown = slot.spec.power.shutdown if slot.spec.power else None
     return slot.spec.shutdown_pod_spec is not None or (shutdown is not None and shutdown.before is not None)
@@ -111,15 +120,13 @@ def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, se
         ignored_logins=bool(request and request.check and request.check.ignores_logins),
     )
     if record.answer is Activity.IN_USE:
-        return replace(record, last_seen_in_use=True, needs_two_idle_answers=True)
+        return replace(record, recently_used=True, boot_id=snapshot.takeover.ready_boot_id[:MAX_TEXT_LENGTH])
     if record.answer is not Activity.IDLE or record.ignored_logins:
         return record
     # Two answers in quick succession could both fall into one short logout.
     is_apart = (at - (previous.answered_at or at)).total_seconds() >= settings.activity_interval / 2
     is_second = previous.answer is Activity.IDLE and not previous.ignored_logins and is_apart
-    return replace(
-        record, last_seen_in_use=False, needs_two_idle_answers=previous.needs_two_idle_answers and not is_second
-    )
+    return replace(record, recently_used=False, boot_id="") if is_second else record
 
 
 def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
@@ -130,7 +137,7 @@ def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
     return replace(
         check,
         ignores_logins=_ignores_logins(snapshot.slot, snapshot.now),
-        allows_unreachable=bool(snapshot.heartbeat_lost) and not snapshot.activity.last_seen_in_use,
+        allows_unreachable=bool(snapshot.heartbeat_lost) and not snapshot.activity.recently_used,
     )
 
 

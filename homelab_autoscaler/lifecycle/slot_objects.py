@@ -256,7 +256,7 @@ class SlotObjects:
     def went_silent_in_use(self) -> bool:
         """Whether the machine was in use until it stopped responding. It then gets no power-off."""
         record = self.activity
-        if not record.last_seen_in_use or record.answer is None or not self.heartbeat_lost or self.overrides_use:
+        if not record.recently_used or record.answer is None or not self.heartbeat_lost or self.overrides_use:
             return False
         # A machine that still answers its check has only lost its kubelet.
         return record.answer is Activity.UNREACHABLE or not record.heartbeat_lost

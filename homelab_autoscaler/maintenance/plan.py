@@ -234,6 +234,8 @@ def _slot_blocker(snapshot: SlotSnapshot, group: Group, settings: Settings) -> s
 def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
     """Return why no machine of the pool may be woken now, or ""."""
     for snapshot in snapshots:
+        if snapshot.activity.reports_use_or_failure:
+            continue  # Its wake is over, and its use has no time limit.
         claim = snapshot.owning_claim
         has_wake = (claim is not None and is_wake(claim)) or _continues_shed_wake(snapshot)
         # A force-deleted claim leaves only a pending shutdown, which does not name its source.

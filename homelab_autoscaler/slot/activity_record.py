@@ -30,18 +30,16 @@ class ActivityRecord(RecordWithDefaults):
     """The kubelet had no heartbeat at that time."""
     ignored_logins: Flag = False
     """The check ignored logins, for a power test."""
-    last_seen_in_use: Flag = False
-    """The last check that worked found the machine in use. An idle answer that ignored logins does not count."""
-    needs_two_idle_answers: Flag = False
+    recently_used: Flag = False
     """The machine was in use, and has not been idle for two checks in a row since."""
+    boot_id: Text = ""
+    """The boot in which it was in use."""
 
     @property
     def reports_use_or_failure(self) -> bool:
         """Whether the latest answer is in use, unknown, or only the first idle one after use."""
-        return self.answer is not None and (self.answer is not Activity.IDLE or self.needs_two_idle_answers)
+        return self.answer is not None and (self.answer is not Activity.IDLE or self.recently_used)
 
     def without_answer(self) -> ActivityRecord:
         """Return the record for a machine that is needed again or is off. Only its past use still matters."""
-        return ActivityRecord(
-            last_seen_in_use=self.last_seen_in_use, needs_two_idle_answers=self.needs_two_idle_answers
-        )
+        return ActivityRecord(recently_used=self.recently_used, boot_id=self.boot_id)

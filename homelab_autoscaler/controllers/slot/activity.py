@@ -1,4 +1,4 @@
-"""The step that runs a slot's activity check in a Job and stores its answer. `lifecycle/activity.py` has the rules."""
+"""The steps that run a slot's activity check in a Job and store its answer. `lifecycle/activity.py` has the rules."""
 
 from __future__ import annotations
 
@@ -7,16 +7,19 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimCondition
+from homelab_api.driver_catalog import reports_state
+from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
-from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command
+from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, driver_steps
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
+from homelab_autoscaler.lifecycle.power_on import has_come_on
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
-from homelab_autoscaler.power.result import PowerResult
+from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.power_test import is_under_test
@@ -28,25 +31,38 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 _WAIT_REASONS: Final = frozenset({activity.CHECKING.reason, activity.IN_USE, activity.UNKNOWN})
+_SHORT_INTERVAL_SECONDS: Final = 60
 _JOB_LIMIT: Final = timedelta(seconds=2 * PROBE_TIMEOUT_SECONDS)
 """For a Job that Kubernetes does not end, for example because the node of its pod is gone."""
 
 
 def check_activity(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Keep asking the machine while an earlier step or the idle release waits for an answer."""
-    slot, claim = snapshot.slot, snapshot.owning_claim
+    slot = snapshot.slot
     if slot.spec.activity_check is None and ActivityRecord.annotation not in slot.metadata.annotations:
         return CONTINUE
-    if claim is not None and claim.wants_machine and claim.is_starting_up:
-        return CONTINUE  # A write could conflict with those of the startup, and delay it.
     wait = next((entry for entry in result.conditions if entry.reason in _WAIT_REASONS), None) or _idle_wait(snapshot)
     try:
         requeue_at = _advance(deps, snapshot, wait)
     except ConflictError:  # An earlier step has written the slot.
         requeue_at = deps.after_requeue_delay(snapshot.now)
     return StepResult(requeue_at, (wait,) if wait else ())
+
+
+def end_force_after_boot(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    """Keep `--force` from also ending a boot that follows before its claim is gone. Return whether that was needed."""
+    claim, shutdown, record = snapshot.owning_claim, snapshot.shutdown_record, snapshot.power_on_record
+    if claim is None or record is None or snapshot.slot.spec.activity_check is None or not snapshot.takeover.is_forced:
+        return False
+    was_sent = shutdown.claim_uid == claim.uid and shutdown.ended_at is not None and not shutdown.sent_no_command
+    # With `due_since`, the machine was asked after that Job, so the user has forced the shutdown of this boot.
+    if not was_sent or snapshot.activity.due_since or not has_come_on(snapshot, record):
+        return False
+    patch_metadata(deps.client, claim, {"annotations": {names.ANNOTATION_FORCE_DRAIN: None}})
+    return True
 
 
 def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
@@ -58,25 +74,44 @@ def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
 
 def _advance(deps: ControllerDependencies, snapshot: SlotSnapshot, wait: Condition | None) -> datetime | None:
     """Follow the check's Job, start one or discard an obsolete answer. Return when to requeue, or None."""
-    slot, record = snapshot.slot, snapshot.activity
-    name = job_name(slot.name, "activity", slot.uid)  # The fixed name allows only one check at a time.
-    if (job := deps.cached.jobs.get(name, slot.namespace)) is not None:
+    slot, record, claim = snapshot.slot, snapshot.activity, snapshot.owning_claim
+    if claim is not None and claim.wants_machine and claim.is_starting_up:
+        # Any other write waits, because it could conflict with those of the startup.
+        if record.recently_used and _was_found_off(deps, snapshot, claim):
+            _store(deps, snapshot, ActivityRecord())
+        return None
+    if (job := deps.cached.jobs.get(_job_name(slot), slot.namespace)) is not None:
         return _follow_job(deps, snapshot, job)
     if wait is None and not _is_script_starting(deps, snapshot):
-        if slot.spec.activity_check is None or not _is_power_off_due(snapshot):
-            _store(deps, snapshot, record.without_answer())
+        if not _is_power_off_due(snapshot):
+            _store(deps, snapshot, ActivityRecord() if _serves_in_new_boot(snapshot) else record.without_answer())
         return None
     _store(deps, snapshot, replace(record, due_since=record.due_since or snapshot.now.replace(microsecond=0)))
-    if wait is not None and wait != activity.CHECKING and record.answered_at is not None:
-        interval = deps.settings.retry_interval if is_under_test(slot) else deps.settings.activity_interval
-        if snapshot.now < (ask_at := record.answered_at + timedelta(seconds=interval)):
-            return ask_at
-    if (check := activity.current_check(snapshot)) is not None:
-        options = deps.options.jobs
-        command = build_activity_check_command(slot, check, options.driver_image())
-        job_type = names.JOB_TYPE_ACTIVITY
-        deps.jobs.create_probe(build_job(name, job_type, slot, None, command, options, deps.pool_node_names()))
+    if wait not in (None, activity.CHECKING) and snapshot.now < (ask_at := _next_check_at(snapshot, deps.settings)):
+        return ask_at
+    _create_job(deps, snapshot)
     return deps.after_retry_interval(snapshot.now)
+
+
+def _job_name(slot: Node) -> str:
+    return job_name(slot.name, "activity", slot.uid)  # The fixed name allows only one check at a time.
+
+
+def _next_check_at(snapshot: SlotSnapshot, settings: Settings) -> datetime:
+    record, seconds = snapshot.activity, settings.activity_interval
+    # Without a kubelet, only the check shows that the user has shut the machine down, and a wake waits for that.
+    if is_under_test(snapshot.slot) or (record.heartbeat_lost and record.answer is Activity.IN_USE):
+        seconds = min(seconds, _SHORT_INTERVAL_SECONDS)
+    return record.answered_at + timedelta(seconds=seconds) if record.answered_at else snapshot.now
+
+
+def _create_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+    slot, options, check = snapshot.slot, deps.options.jobs, activity.current_check(snapshot)
+    if check is not None:
+        command = build_activity_check_command(slot, check, options.driver_image())
+        deps.jobs.create_probe(
+            build_job(_job_name(slot), names.JOB_TYPE_ACTIVITY, slot, None, command, options, deps.pool_node_names())
+        )
 
 
 def _follow_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> datetime | None:
@@ -99,9 +134,9 @@ def _follow_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) 
 def _is_script_starting(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Return whether a shutdown script is so slow to start, as during an image pull, that it needs a new answer."""
     job = snapshot.unrecorded_shutdown_job
-    if job is None or job.finished or snapshot.slot.spec.shutdown_pod_spec is None:
+    if job is None or job.finished or not activity.has_user_container(snapshot.slot):
         return False
-    return activity.find_job_wait(snapshot) == activity.CHECKING and not deps.pods.has_command_begun(job)
+    return activity.find_job_wait(snapshot) == activity.CHECKING and not deps.pods.has_started(job)
 
 
 def _is_power_off_due(snapshot: SlotSnapshot) -> bool:
@@ -113,6 +148,22 @@ def _is_power_off_due(snapshot: SlotSnapshot) -> bool:
         return claim is not None or snapshot.decision_input().counts_as_on
     idle = claim.condition(ClaimCondition.IDLE)
     return idle is not None and idle.status == "True" and (idle.last_transition_time or due_since) <= due_since
+
+
+def _was_found_off(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the power device showed the claim's startup Job that the machine was off, and not disconnected."""
+    power = snapshot.slot.spec.power
+    steps = driver_steps(power, PowerAction.ON) if power and not power.sleep else ()
+    job = next((job for job in snapshot.jobs if job.succeeded and job.name == claim.status.job_name), None)
+    if job is None or not any(reports_state(step.driver, step.settings) for step in steps):
+        return False
+    driver_exit = deps.pods.driver_exit(job)
+    return driver_exit is not None and not driver_exit.was_already_on
+
+
+def _serves_in_new_boot(snapshot: SlotSnapshot) -> bool:
+    claim, used_boot = snapshot.owning_claim, snapshot.activity.boot_id
+    return bool(claim and claim.wants_machine and used_boot) and snapshot.takeover.ready_boot_id not in {"", used_boot}
 
 
 def _store(deps: ControllerDependencies, snapshot: SlotSnapshot, record: ActivityRecord) -> None:

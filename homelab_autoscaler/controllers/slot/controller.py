@@ -153,6 +153,7 @@ STAGES: Final = (
             operations.cancel_obsolete_startup,
             operations.record_finished_job,
             operations.uncount_inhibited_job,
+            activity.end_force_after_boot,
             operations.record_outlasted_command,
             pending_shutdown.give_up_if_unconfirmed,  # Before the next step, which stops while a shutdown is due.
             operations.trigger_due_operation,

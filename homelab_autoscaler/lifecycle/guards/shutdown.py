@@ -238,9 +238,7 @@ def activity_unchecked(inputs: GuardInput) -> Blocked | None:
         if wait and (_has_begun(inputs) or activity.must_pods_leave(snapshot, inputs.operator)):
             return None
     else:
-        wait = (
-            activity.find_job_wait(snapshot) if job.suspended else activity.find_shutdown_wait(snapshot, timedelta.max)
-        )
+        wait = activity.find_job_wait(snapshot) if job.suspended else activity.find_running_job_wait(snapshot, job)
     return Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval)) if wait else None
 
 

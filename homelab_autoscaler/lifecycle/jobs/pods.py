@@ -152,7 +152,11 @@ class JobPodInspector:
 
     def has_started_or_may_start(self, job: Job, now: datetime) -> bool:
         """Return whether a container of the unsuspended Job has started or still has time to start."""
-        return now < job_timeout_start(job, now) + self.pod_timeout or any(pod.ever_ran for pod in self._list_pods(job))
+        return now < job_timeout_start(job, now) + self.pod_timeout or self.has_started(job)
+
+    def has_started(self, job: Job) -> bool:
+        """Return whether any container of the Job has started."""
+        return any(pod.ever_ran for pod in self._list_pods(job))
 
     def has_command_begun(self, job: Job) -> bool:
         """Return whether the container that sends the power command has started, ignoring `before`."""

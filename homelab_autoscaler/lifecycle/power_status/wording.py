@@ -167,7 +167,9 @@ def _is_known_off(snapshot: SlotSnapshot) -> bool:
     """Return whether a successful shutdown Job or, on an unclaimed slot, the last claim shows the machine is off."""
     if snapshot.shutdown_succeeded_since_boot:
         return True
-    return snapshot.owning_claim is None and last_claim_powered_off(snapshot.slot)
+    return (
+        snapshot.owning_claim is None and not snapshot.activity.recently_used and last_claim_powered_off(snapshot.slot)
+    )
 
 
 def _is_booting(snapshot: SlotSnapshot) -> bool:

@@ -48,7 +48,7 @@ def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
     """
     if snapshot.is_reclaimed or snapshot.freeze is not None:
         return True
-    if snapshot.power is PowerState.ON and snapshot.activity.due_since and snapshot.activity.needs_two_idle_answers:
+    if snapshot.power is PowerState.ON and snapshot.activity.due_since and snapshot.activity.recently_used:
         return True
     if snapshot.power is PowerState.ON and unusable_node_wait(snapshot):
         return True

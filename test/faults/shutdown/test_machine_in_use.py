@@ -14,6 +14,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api.core import Pod
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.actions import claims, keep_offs
 from homelab_autoscaler.actions.base import Actor
@@ -24,6 +25,7 @@ from homelab_autoscaler.doctor import devices
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.slot_summary import summarize_slots
@@ -35,6 +37,7 @@ pytestmark = pytest.mark.faults
 
 RSYNC = "root is running rsync"
 REDFISH, SCRIPTS = redfish_slot_spec("m"), {}
+BEFORE = REDFISH | {"power": {"startup": REDFISH["power"], "shutdown": REDFISH["power"] | {"before": {"image": "app"}}}}
 each_method = pytest.mark.parametrize("slot", [REDFISH, SCRIPTS], ids=["driver", "script"])
 
 
@@ -226,9 +229,10 @@ def test_use_that_begins_during_the_drain_stops_the_power_off(cluster, use, slot
 
 
 @pytest.mark.exhaustive
-def test_use_that_begins_during_an_image_pull_stops_the_script(cluster, use):
+@pytest.mark.parametrize("slot", [SCRIPTS, BEFORE], ids=["script", "before"])
+def test_use_that_begins_during_an_image_pull_stops_the_script(cluster, use, slot):
     cluster.set_power_script("off", "m", image_missing=True)
-    unclaim(cluster, SCRIPTS)
+    unclaim(cluster, slot)
     cluster.run(40)
     use.program = RSYNC
     cluster.run(25)
@@ -264,15 +268,142 @@ def test_override_powers_off_without_a_check(cluster, use, cause, override):
 
 
 @pytest.mark.exhaustive
-def test_force_does_not_apply_to_the_next_boot(cluster, use):
+@pytest.mark.parametrize("cause", [power_button, idle_timeout, unclaim, keep_off])
+@pytest.mark.parametrize("code", [0, 1])
+def test_force_does_not_apply_to_the_next_boot(cluster, use, cause, code):
     use.program = RSYNC
-    power_button(cluster)
+    cause(cluster, SCRIPTS if code else REDFISH)
+    cluster.set_power_script("off", "m", code=code)
     wait_for_reason(cluster)
     force(cluster)
     wait_until_off(cluster, within=30)
     cluster.press_power_button()
     cluster.run(400)
     assert cluster.power() == "up"
+    force(cluster)
+    wait_until_off(cluster, within=30)
+
+
+@pytest.mark.exhaustive
+def test_withdrawn_kill_switch_no_longer_overrides(cluster, use):
+    cluster.set_power_script("off", "m", image_missing=True)
+    claim = boot(cluster, call=Call.MANUAL, wakeOnDemand=None)
+    cluster.create_pod("db")
+    cluster.create_pdb("db", {"app": "db"})
+    claims.release(user(cluster), claim)
+    cluster.run(30)
+    use.program = RSYNC
+    for is_on in (True, False):
+        cluster.apply_schedule(schedule={"windows": [{"from": "18:00", "to": "20:00"}]}, killSwitch=is_on)
+        cluster.run(30)
+    cluster.scripts.scripts.clear()
+    cluster.run(100)
+    assert cluster.power() == "up"
+
+
+@pytest.mark.exhaustive
+def test_reboot_after_the_first_idle_answer_is_safe(cluster, use):
+    use.program = RSYNC
+    boot(cluster)
+    wait_for_reason(cluster)
+    use.program = ""
+    wait_for_reason(cluster, "recently in use", within=320)
+    cluster.set_behaviour("m", boot_seconds=120)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    cluster.run(300)
+    assert shutdown_count(cluster) == 0
+    wait_until_off(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("has_booted", [False, True])
+def test_use_in_an_earlier_boot_does_not_protect_a_hung_machine(cluster, use, has_booted):
+    use.program = RSYNC
+    boot(cluster, SCRIPTS if has_booted else REDFISH)
+    wait_for_reason(cluster)
+    shut_down_manually(cluster)
+    cluster.run(200)
+    create_pending_pod(cluster.client, "work")
+    cluster.run(60 if has_booted else 0)
+    use.is_connected = False
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.until("power cycled", lambda: shutdown_count(cluster), within=2400, step=20)
+
+
+@pytest.mark.exhaustive
+def test_machine_that_hangs_in_use_can_be_claimed_and_forced_off(cluster, use):
+    use.program = RSYNC
+    boot(cluster)
+    wait_for_reason(cluster)
+    use.is_connected = False
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(200)
+    assert "off, hung or disconnected" in cluster.condition(cluster.slot(), "Observed").message
+    claims.claim(user(cluster), cluster.slot(), None)
+    cluster.run(10)
+    force(cluster)
+    wait_until_off(cluster, within=60)
+
+
+@pytest.mark.exhaustive
+def test_machine_in_use_without_a_kubelet_can_be_woken_soon_after_its_user_shuts_it_down(cluster, use):
+    boot(cluster)
+    use.program = RSYNC
+    cluster.set_behaviour("m", kubelet_hung=True)
+    wait_for_reason(cluster)
+    shut_down_manually(cluster)
+    cluster.run(10)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    run_pod(cluster, within=90)
+
+
+@pytest.mark.exhaustive
+def test_machine_in_use_does_not_block_the_next_maintenance_wake(cluster, use):
+    use.program = RSYNC
+    add_machine(cluster, maintenance={"afterOff": "3m", "duration": "1m"})
+    cluster.add_machine("n", boot_seconds=5)
+    cluster.until("woken", lambda: cluster.commands("n"), within=900, step=20)
+    assert cluster.power() == "up"
+
+
+@pytest.mark.exhaustive
+def test_machine_in_use_counts_towards_the_minimum_size(cluster, use):
+    use.program = RSYNC
+    boot(cluster, REDFISH | {"pricing": {"hourlyRate": "9"}})
+    cluster.add_machine("n", slot={"activityCheck": ACTIVITY_CHECK}, boot_seconds=5)
+    cluster.claim_and_wait_until_ready("n", call=Call.WAKE_ON_DEMAND)
+    cluster.apply_group(minSize=1)
+    cluster.run(200)
+    assert (cluster.power(), cluster.power("n")) == ("up", "off")
+
+
+@pytest.mark.exhaustive
+def test_denied_check_degrades_the_pool(cluster):
+    boot(cluster)
+    denial = (403, b'{"kind": "Status", "code": 403, "reason": "Forbidden", "message": "exceeded quota"}')
+    cluster.intercept_requests(lambda method, target: denial if method == "POST" and "/jobs" in target else None)
+    cluster.run(300)
+    assert cluster.get(Group, "pool").status.health == "degraded"
+    cluster.intercept_requests(lambda *_: None)
+    wait_until_off(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("cause", [idle_timeout, unclaim])
+def test_freeze_and_dry_run_stop_the_checks(cluster, use, cause):
+    use.program = RSYNC
+    cause(cluster)
+    wait_for_reason(cluster)
+    use.program = ""
+    cluster.annotate(
+        cluster.get(Group, "pool"), {Freeze.annotation: format_time(cluster.clock.now() + timedelta(minutes=7))}
+    )
+    for dry_run in (True, False):
+        cluster.run(400)
+        assert check_count(cluster) == 1
+        cluster.assembly = replace(cluster.assembly, dry_run=dry_run)
+        cluster.restart()
+    wait_until_off(cluster)
 
 
 @pytest.mark.exhaustive

@@ -122,6 +122,7 @@ class Computer:
         if machine.power in {Power.OFF, Power.BOOTING}:
             self.ordered_off &= not self.has_power_off
             self.has_power_off = False
+            self.answered_in_use &= self.logged_in  # A session survives only a suspend.
         if machine.power is Power.STOPPING and not machine.behaviour.suspends:
             self._end_sessions()
 
