@@ -32,9 +32,12 @@ _PLAIN_SYSTEMCTL: Final = re.compile(
     rf"(?P<verb>poweroff|halt|suspend|hibernate|hybrid-sleep|suspend-then-hibernate|sleep){_OPTIONS}"
 )
 _LOGIND_ERROR: Final = r"^(?:Call to \w+ failed|Failed to [a-z ]+ via logind): "
-_DENIAL: Final = re.compile(rf"{_LOGIND_ERROR}(?:Access|Operation) denied|^Alternatively, ignore inhibitors")
+_DENIAL: Final = re.compile(
+    rf"{_LOGIND_ERROR}(?:(?:Access|Operation) denied|Interactive authentication required)"
+    r"|^Alternatively, ignore inhibitors"
+)
 _OTHER_REFUSAL: Final = re.compile(
-    rf"{_LOGIND_ERROR}(?:Interactive authentication required|Sleep verb|Not enough|Unit \S+ is masked)"
+    rf"{_LOGIND_ERROR}(?:Sleep verb|Not enough|Unit \S+ is masked)"
     r"|^sudo(?:-rs)?: (?:a password is required|interactive authentication is required|sorry, you must have a tty)"
     r"|is not in the sudoers file|is not allowed to (?:execute|run sudo)|^This incident"
     r"|(?:sudo|systemctl|poweroff): (?:command )?not found$"
@@ -100,7 +103,7 @@ class SystemctlCall(NamedTuple):
     def overrides(self) -> list[str]:
         """The commands that get past inhibitors and logins, in the order in which to try them.
 
-        systemd 257 denies the first even to root if polkit is not installed: see `verify_shutdown_creds` in
+        systemd 257 denies the first even to root, unless a polkit rule allows it: see `verify_shutdown_creds` in
         src/login/logind-dbus.c. The second bypasses logind, so it does not wait for the kubelet or a screen lock.
         """
         if self.sudo is None:

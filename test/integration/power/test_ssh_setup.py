@@ -91,8 +91,8 @@ def test_inhibitor_for_the_action_stops_all_but_an_override(runner, host, user, 
 
     for systemd, accepted in (
         ("252", f"{verb}.*"),
-        ("257", f"{verb} --ignore-inhibitors"),
-        ("257 without polkit", f"start {verb}.target .*"),
+        ("257 with a polkit rule", f"{verb} --ignore-inhibitors"),
+        ("257", f"start {verb}.target .*"),
     ):
         host.inhibit(APT, PLAYER, systemd=systemd)
         assert re.fullmatch(accepted, shut_down(runner, host, command, user, override=True))
@@ -134,7 +134,7 @@ def test_older_setup_powers_off_and_init_replaces_only_its_own_line(runner, host
         assert host.set_up(setup) == ""
         assert host.set_up(f"cat {KEYS}").splitlines()[::2] == lines[::2]
         assert shut_down(runner, host, command) is ExitCode.INHIBITED
-        assert shut_down(runner, host, command, override=True) == f"{verb} --ignore-inhibitors"
+        assert shut_down(runner, host, command, override=True).startswith(f"start {verb}.target")
 
 
 @exhaustive

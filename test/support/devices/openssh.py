@@ -13,7 +13,10 @@ _SCRIPT = """#!/bin/sh
 # Stands in for systemctl. As a forced command, it runs instead of the requested command.
 cd /mnt || exit 1
 if [ -e rejects_commands ]; then echo "sudo: a password is required" >&2; exit 1; fi
-if echo "$*" | grep -qsxEf denied 2>/dev/null; then echo "Call to PowerOff failed: Access denied" >&2; exit 1; fi
+if echo "$*" | grep -qsxEf denied 2>/dev/null; then
+  case $* in *-inhibitors) cause="Interactive authentication required." ;; *) cause="Access denied" ;; esac
+  echo "Call to PowerOff failed: $cause" >&2; exit 1
+fi
 echo "$*" >> arguments
 echo off >> ledger
 echo "$SSH_ORIGINAL_COMMAND" >> asked
@@ -100,7 +103,7 @@ class OpenSshMachine(Device):
 
     def inhibit(self, *inhibitors, systemd="252"):
         """Let busctl list the inhibitors, each as (what, who, why, mode), and deny what that systemd would deny."""
-        denied = {"252": "", "257": "poweroff|suspend", "257 without polkit": "(poweroff|suspend).*"}
+        denied = {"252": "", "257 with a polkit rule": "poweroff|suspend", "257": "(poweroff|suspend).*"}
         (self.folder / "denied").write_text(denied[systemd])
         reply = {"type": "a(ssssuu)", "data": [[[*inhibitor, 0, 7] for inhibitor in inhibitors]]}
         (self.folder / "ListInhibitors").write_text(json.dumps(reply, separators=(",", ":")) + "\n")
