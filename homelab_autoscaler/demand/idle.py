@@ -62,6 +62,8 @@ PODS_UNKNOWN: Final = new_condition(
 _MAX_LISTED_PODS: Final = 3
 _EARLIER_RELEASE_TIMEOUT: Final = timedelta(minutes=5)
 """How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
+_REPLACEMENT_DELAY: Final = timedelta(seconds=30)
+"""Until a Job has replaced a pod that failed because of a reboot."""
 _CORDON_TIMEOUT: Final = timedelta(hours=24)
 """The minimum idle timeout of a node that a user or another controller has cordoned, for example to upgrade it."""
 
@@ -162,7 +164,7 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
     may_be_deleted = snapshot.power_on_record is not None and snapshot.power_on_record.had_pending_claim
     is_offered = not may_be_deleted and snapshot.takeover.allows()
-    may_hand_over = (claim is not None and claim.active) or _is_left_on_by_expiry(snapshot) or is_offered
+    may_hand_over = (claim is not None and claim.active) or is_left_on_by_expiry(snapshot) or is_offered
     if not (may_hand_over or snapshot.unclaimed_since_resume) or group is None or node is None:
         return False
     if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):
@@ -172,7 +174,7 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
 
 
-def _is_left_on_by_expiry(snapshot: SlotSnapshot) -> bool:
+def is_left_on_by_expiry(snapshot: SlotSnapshot) -> bool:
     """Return whether the last claim expired in the past day without becoming ready, and no shutdown has followed.
 
     A claim without a finalizer completes as soon as it expires, so it cannot stay active until the handover.
@@ -189,7 +191,7 @@ def _is_left_on_by_expiry(snapshot: SlotSnapshot) -> bool:
 def has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the shutdown still waits for an unusable Node: for a day, or one boot window without a kubelet."""
     claim = snapshot.owning_claim
-    if not (claim and claim.active) and not _is_left_on_by_expiry(snapshot):
+    if not (claim and claim.active) and not is_left_on_by_expiry(snapshot):
         return False
     if claim is None:
         return snapshot.is_kubelet_running  # Without a kubelet, an unclaimed machine gets no shutdown.
@@ -297,6 +299,9 @@ def is_only_idle(usage: Usage, candidate: Candidate, inputs: IntentInput) -> boo
     size = sum(is_lasting(claim, usage.now) for claim in inputs.operator.pool_claims(candidate.slot))
     blockers = _find_blockers(view, candidate, size, inputs.operator.protection, usage.now)
     if any(freeze is None or message != freeze.message for message, _ in blockers):
+        return False
+    has_failed_task = any(pod.is_task and pod.state.phase == "Failed" for pod in view.pods_on(node.name))
+    if has_failed_task and usage.now - candidate.idle_since < _REPLACEMENT_DELAY:
         return False
     # A reboot may have ended the machine's pods. Their replacements are pending until Kubernetes removes its taints.
     taints = [taint for taint in node.spec.taints if not taint.key.startswith("node.kubernetes.io/")]

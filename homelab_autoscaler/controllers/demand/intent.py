@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING, Final
 from homelab_autoscaler.claim.availability import has_ended_during_boot
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.idle import is_only_idle, plan_releases, pod_successor, stays_on_for_pods
+from homelab_autoscaler.demand.idle import (
+    is_left_on_by_expiry,
+    is_only_idle,
+    plan_releases,
+    pod_successor,
+    stays_on_for_pods,
+)
 from homelab_autoscaler.demand.idle_claims import is_candidate, release_due_at
 from homelab_autoscaler.demand.plan import WakePlanner, min_size_request
 from homelab_autoscaler.demand.usage import Usage
@@ -97,17 +103,19 @@ class DemandIntent:
 
 
 def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
-    """Return whether a machine that failed to boot is running now, for example because a user pressed its button."""
+    """Return whether a machine whose claim never became ready is running, for example after a press of its button."""
     snapshot, last = inputs.snapshot, inputs.snapshot.slot.status.last_claim
-    if last is None or last.last_failure_at is None or any(claim.active for claim in snapshot.claims):
+    has_expired = is_left_on_by_expiry(snapshot)  # For example, a user has claimed and released it during the boot.
+    ended_at = last and (last.finished_at if has_expired else last.last_failure_at)
+    if not ended_at or any(claim.active for claim in snapshot.claims):
         return False
     record = power_on.current_record(snapshot, inputs.settings)
     if not snapshot.is_kubelet_running or record.state is PowerOnState.BY_OWNER:
         return False
-    up_since = max(record.since or last.last_failure_at, last.last_failure_at)
+    up_since = max(record.since or ended_at, ended_at)
     if not snapshot.is_node_usable and abs(snapshot.now - up_since) > _NODE_STARTUP_WAIT:
         return False
-    return record.is_manual or snapshot.takeover.allows()
+    return record.is_manual or has_expired or snapshot.takeover.allows()
 
 
 def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:

@@ -3,6 +3,8 @@
 import random
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
+from virtual.cluster import NAMESPACE
 from virtual.combinations.household.computer import Fault
 from virtual.combinations.household.network import Network
 from virtual.combinations.household.person import EXAMPLES, Household
@@ -10,6 +12,7 @@ from virtual.combinations.run import run_household
 from virtual.runner import FaultyCluster
 
 from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim import takeover
 from homelab_autoscaler.runtime import MergePatch
 
@@ -17,7 +20,7 @@ pytestmark = pytest.mark.faults
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [27, 65, 105])
+@pytest.mark.parametrize("seed", [97, 132, 178])
 def test_household_keeps_every_rule(seed):
     result = run_household(seed)
     assert not result.violations, result.timeline
@@ -49,6 +52,19 @@ def test_judge_detects_an_operator_that_never_takes_a_machine_back(household, mo
         household.run(300)
     judge.check_end()
     assert judge.violations.keys() == rules
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("is_asked", [True, False])
+def test_judge_detects_an_operator_that_does_not_ask_the_machine(household, is_asked):
+    cluster, (computer,), (judge,) = household.cluster, household.machines, household.judges.values()
+    computer.slot["activityCheck"] = ACTIVITY_CHECK
+    check = MergePatch({"spec": {"activityCheck": ACTIVITY_CHECK if is_asked else None}})
+    cluster.client.patch(Node, computer.name, NAMESPACE, check)
+    for action in (Household.log_in, Household.unclaim):
+        assert household.act(action, computer)
+        household.run(60)
+    assert list(judge.violations) == ([] if is_asked else ["rule 4"])
 
 
 @pytest.mark.exhaustive

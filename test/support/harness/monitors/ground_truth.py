@@ -52,7 +52,7 @@ class MachineFacts:
         button_pressed: The machine's current run did not begin with a command from a Job.
         reclaimed_boot_id: The boot of a PowerButton reclaim, until a return or a Job's power-off.
         rebooted_while_idle: A machine with an owner got a new boot ID while its ready claim was idle.
-        claimed_while_ready: The last claim found the Node Ready, and the last power command was a person's.
+        claimed_while_ready: The last claim found a Ready Node or an idle claim, and the last command was a person's.
         shutdown_sent: A Job sent `off` after the last `on` from a Job.
         had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
         returned_at: When the owner returned the machine to its pool, if that applies to this run.
@@ -156,9 +156,12 @@ class GroundTruthMonitor(Monitor):
         claim = entry.after or entry.before or {}
         slot = claim["spec"]["slotRef"]["name"]
         facts = self.facts[slot]
+        # A person ends this absence. With no claim left, the cluster cannot tell that from a press of the button.
+        facts.button_pressed |= state.is_hidden(slot, entry.at) and not any(map(requests_machine, state.claims(slot)))
         if entry.before is None:
             facts.was_used = True
-            facts.claimed_while_ready = node_ready(slot, state) == "True" and _is_last_command_manual(slot, state)
+            was_ready = node_ready(slot, state) == "True" or any(map(_is_idle, state.claims(slot)))
+            facts.claimed_while_ready = was_ready and _is_last_command_manual(slot, state)
             facts.power_off_ordered = facts.failed_startup = False
             facts.failed_while_running = facts.open_ended_claim_lost = False
             if claim["spec"]["request"]["call"] == "Manual":

@@ -84,8 +84,9 @@ class OneOperationAtATime(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if unsuspended_job(entry) is not None:
+            jobs = (job for job in state.all("job") if job_type(job) != names.JOB_TYPE_ACTIVITY)
             running: Counter[str] = Counter(
-                job_slot(job) for job in state.all("job") if not is_suspended(job) and not is_finished(job)
+                job_slot(job) for job in jobs if not is_suspended(job) and not is_finished(job)
             )
             yield from (f"{count} lifecycle Jobs of slot {slot} run" for slot, count in running.items() if count > 1)
         if not isinstance(entry, PowerCommand) or entry.sender == MANUAL_SENDER:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
+from homelab_simulation.machines.machine import MANUAL_SENDER
 from homelab_simulation.machines.spec import Power
 
 if TYPE_CHECKING:
@@ -57,6 +58,7 @@ class Computer:
     inhibited_until: float = 0
     in_use_since: float = 0
     answered_in_use: bool = False
+    stopped_by_person: bool = False
     forced_off: bool = False
     confirmed_logins: bool = False
     fault: Fault | None = None
@@ -103,6 +105,7 @@ class Computer:
     def command(self, command: str, sender: str, **behaviour: Any) -> None:
         """Start a boot or a shutdown. `behaviour` applies only to this one."""
         self._set_behaviour(behaviour)
+        self.stopped_by_person = (command, sender) == ("off", MANUAL_SENDER)
         self.machine.command(command, sender)
 
     def reboot(self, seconds: float) -> None:

@@ -35,6 +35,7 @@ _INTERFACE: Final = NetworkInterface(2, "eth0", "", flags=0x1043, addresses=(IPv
 _DENIAL: Final = b"Call to PowerOff failed: Access denied"
 _INHIBITORS: Final = b'{"type":"a(ssssuu)","data":[[["shutdown","APT","APT is installing","block",0,812]]]}'
 _IPMI_POWER_UP: Final = 1
+_REBOOT_SECONDS: Final = 450
 _LATE_SECONDS: Final = 480
 """Longer than a shutdown Job waits."""
 
@@ -71,7 +72,8 @@ class Network(threading.local):
         except _JobKilled:
             code, text = drivers.SIGKILL_EXIT_CODE, "killed"
         computer.drivers.pop(action, None)
-        if action == "off" and self._sent and (code or computer.machine.is_on):
+        # A stopped Job is deleted together with its result.
+        if action == "off" and (context.was_stopped or (self._sent and (code or computer.machine.is_on))):
             computer.unproven_at = self._cluster.seconds
         if self._unused_packet is not None:
             self._cluster.record.add(self._unused_packet)
@@ -149,7 +151,9 @@ class Network(threading.local):
         computer.appeared_at = None
         if not computer.machine.behaviour.suspends:  # A resumed machine may still act on its power-off.
             computer.unproven_at = None
-            computer.with_owner = False
+            # Directly after the owner's shutdown, the cluster cannot tell this boot from the owner's reboot.
+            off_for = self._cluster.time.now() - computer.machine.history[-1][0]
+            computer.with_owner &= computer.stopped_by_person and off_for.total_seconds() < _REBOOT_SECONDS
         computer.ordered_off = False
         self._clock.request("call", partial(computer.command, "on", self._job, firmware_delay=0))
         if computer.kill_startup:
