@@ -20,6 +20,8 @@ def keep_off(actor: Actor, slot: Node, until: datetime | None) -> Outcome:
     """Keep the machine off until a time, or for None until that is undone. This replaces an earlier keep-off."""
     _store(actor, slot, KeepOff(until, actor.recorded_name).serialize())
     outcome = Outcome([f"{slot.name} is kept off until {actor.format_time(until) if until else 'you undo that'}"])
+    if slot.spec.activity_check is not None:
+        outcome.messages.append(f"if {slot.name} is in use, its power-off waits until that use ends")
     if find_reclaim(actor.client, slot) is not None:
         outcome.warn(f"{slot.name} is reclaimed, so the operator does not power it off until it is returned.")
     outcome.warn(unreconciled_slots_warning(actor.client, [slot], slot.namespace) or frozen_pool_warning(actor, slot))

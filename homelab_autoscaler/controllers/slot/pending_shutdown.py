@@ -42,8 +42,8 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     pending = PendingShutdown.read(slot)
     if pending is not None and pending.is_pending:
         if snapshot.reclaim is not None:
-            # The owner now controls the power. OFF only means that the Node is not Ready, so the real state is unknown.
-            warning = _RECLAIMED_WARNING if snapshot.power is PowerState.OFF else ""
+            # The owner now controls the power. Without a kubelet, the real state is unknown.
+            warning = "" if snapshot.is_kubelet_running else _RECLAIMED_WARNING
             return _drop_pending_shutdown(deps, snapshot, warning)
         # Handle the `abandon` annotation here only if the claim is gone or has lost its finalizer, which is what
         # `orphaned_shutdown` means. Otherwise the claim controller handles it, or `finalizer.py` for a deleted slot.

@@ -554,6 +554,7 @@ def test_use_does_not_delay_the_reclaim_after_the_owners_boot(cluster, use):
     wait_for_reason(cluster, use.login)
     cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     wait_for_reason(cluster, "in use by its owner", within=60)
+    assert "PowerUnknown" not in cluster.reasons()
 
 
 def cli_clock(cluster):
