@@ -307,6 +307,10 @@ def boot_seconds_for(scenario: Scenario) -> float:
 
 
 def _slot_spec(scenario: Scenario) -> dict[str, object]:
+    return _power_spec(scenario) | {"activityCheck": scenario.slot.get("activityCheck")}
+
+
+def _power_spec(scenario: Scenario) -> dict[str, object]:
     if scenario.slot.get("driver") == "wakeOnLan":
         return wake_on_lan_slot_spec()
     if scenario.slot.get("driver"):
