@@ -63,7 +63,8 @@ class NoObsoleteJobUnsuspended(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         job = unsuspended_job(entry)
-        if job is None or job_type(job) == names.JOB_TYPE_RECLAIM or not state.history.single_threaded:
+        is_power_job = job is not None and job_type(job) in {names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN}
+        if job is None or not is_power_job or not state.history.single_threaded:
             return
         slot, name = job_slot(job), job["metadata"]["name"]
         is_requested = any(map(requests_machine, state.claims(slot)))
