@@ -37,7 +37,7 @@ _CAMEL_CASE_WORD: Final = re.compile(rf"[{_UPPER}]{{1,16}}(?![{_LOWER}])|[{_UPPE
 _MIN_MEAN_WORD_LENGTH: Final = 3.5
 """Random letters change their case more often than a CamelCase name does."""
 _SHORT_WORDS: Final = frozenset({"At", "By", "Id", "In", "Is", "No", "Of", "On", "Or", "To", "Up"})
-_NUMERONYM: Final = "k[038]s|v2c|[a-z]+2mqtt"
+_NUMERONYM: Final = "k[038]s|v2c|[a-z]+2(?:mqtt|fsck|fs)"
 _NUMBER: Final = "0x[0-9a-fA-F]{2}|[0-9]{1,8}(?:[a-zA-Z]{1,2}[0-9]{0,2})?"
 _PART: Final = rf"(?>{_NUMERONYM}|[{_UPPER}{_LOWER}]++[0-9]{{0,6}}|{_NUMBER})"
 """For example `PowerState`, `SWC0700`, `30s` or `2p1`."""

@@ -1,7 +1,8 @@
 """The activity check's script, on a machine that consists of namespaces. The guest of `make e2e-vm` has a real logind.
 
 Stand-ins follow these sources: zpool_main.c of OpenZFS, target.c of tgt, QemuServer/Helpers.pm and LXC.pm of Proxmox,
-and md.c, btrfs/sysfs.c, nfsd/nfs4state.c, iscsi_target_configfs.c and nvme/target/debugfs.c of Linux.
+incubator.go of Tailscale, and md.c, btrfs/sysfs.c, nfsd/nfs4state.c, iscsi_target_configfs.c and
+nvme/target/debugfs.c of Linux.
 """
 
 import contextlib
@@ -185,7 +186,7 @@ def test_loop_of_short_commands_is_never_idle(machine, client):
     [
         ("rsync --bwlimit=1 /bin/bash alice@host:", "rsync"),
         ("sftp alice@host", "sftp"),
-        ("sftp -s /usr/lib/openssh/sftp-server alice@host", "sftp-server"),
+        ("sftp -s /usr/lib/openssh/sftp-server alice@host", "sftp"),
         ("ssh alice@host 'cat >received; true'", "cat"),
     ],
 )
@@ -194,6 +195,65 @@ def test_transfer_over_ssh_counts_until_it_ends(machine, client, program):
     machine.expect(f"in use: alice is running {program}", "--sleep --ignore-logins")
     machine.run(f"kill {pid}")
     machine.expect("idle")
+
+
+def test_sftp_session_counts_only_with_recent_traffic_or_an_open_file(machine):
+    def answer_five_minutes_later():
+        machine.expect("in use: alice is running sftp")
+        machine.run("touch -d '5 minutes ago' /run/homelab-activity-check.sftp-*")
+        return machine.answer()
+
+    client = machine.start("sftp -l 8 alice@host")
+    for folder in ("first", "second"):
+        machine.type(f"mkdir {folder}")
+        machine.until(f"test -d {folder}")
+        assert answer_five_minutes_later() == "idle"
+    machine.type("put /bin/bash")
+    machine.until(f"test -e bash; kill -STOP {client}")
+    assert answer_five_minutes_later() == "in use: alice is running sftp"
+
+
+@pytest.mark.parametrize("job", ["sleep 1d", "cd /; nohup sleep 1d", "setsid sleep 1d", "sh -c 'sleep 1d; true'"])
+def test_background_job_counts_after_its_connection_has_closed(machine, job):
+    machine.run(f'ssh -n alice@host "{job} >/dev/null 2>&1 &"')
+    machine.expect("in use: alice is running sleep", "--ignore-logins")
+    machine.run("kill $(pgrep -x sleep)")
+    machine.expect("idle")
+
+
+def test_background_job_counts_after_logout(machine):
+    machine.log_in()
+    machine.type("sleep 1d & disown; exit")
+    machine.until("! pgrep -x ssh")
+    machine.expect("in use: alice is running sleep")
+
+
+def test_daemons_that_a_login_leaves_behind_are_idle(machine):
+    daemons = "ssh-agent; ssh -fN host; tmux new -d; cd /; setsid -f sleep 1d"
+    machine.run(f"ssh -n root@host 'exec >/dev/null 2>&1; {daemons}'")
+    machine.expect("idle", "--ignore-logins")
+
+
+@pytest.mark.parametrize(
+    ("session", "unit", "counts"),
+    [
+        ({"Type": "tty", "State": "closing"}, "session-2.scope", True),
+        ({"Type": "tty", "Class": "greeter"}, "session-2.scope", False),
+        ({"State": "closing"}, "session-2.scope", False),
+        ({"Type": "tty"}, "user@1000.service/tmux-spawn-1.scope", True),
+        ({"Type": "tty"}, "user@1000.service/app.slice/job.service", False),
+    ],
+)
+def test_job_with_a_cleared_environment_counts_if_a_text_login_started_it(machine, session, unit, counts):
+    start_logind(machine, Scope="session-2.scope", **session)
+    machine.replace_proc(machine.start_named("job"), "cgroup", f"0::/user.slice/user-1000.slice/{unit}")
+    assert machine.answer() == ("in use: root is running job" if counts else "idle")
+
+
+def test_command_counts_under_tailscale_ssh(machine):
+    machine.write("/run/tailscaled", "#!/bin/sh\ncd /; SSH_CONNECTION=peer su -l alice -c 'sleep 1d'")
+    machine.start("/run/tailscaled")
+    machine.expect("in use: alice is running sleep")
 
 
 @pytest.mark.parametrize("server", ["sshd-session", "dropbear"])
