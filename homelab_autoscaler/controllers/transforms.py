@@ -46,7 +46,7 @@ def _should_keep(entry: object, used_types: frozenset[str]) -> bool:
 
 
 def trim_job(job: JsonObject) -> JsonObject:
-    """Return a Job whose pod template has only its annotations and identifying environment variables.
+    """Return a Job whose pod template has only annotations, identifying variables and the names of init containers.
 
     The template makes up most of a lifecycle Job, because its node affinity lists up to 256 nodes to avoid.
     """
@@ -61,6 +61,8 @@ def trim_job(job: JsonObject) -> JsonObject:
     containers = pod.get("containers") if isinstance(pod, dict) else None
     if isinstance(containers, list) and containers and isinstance(containers[0], dict):
         kept["spec"] = {"containers": [{"env": _identity_env_vars(containers[0].get("env"))}]}
+        if isinstance(pod, dict) and pod.get("initContainers"):
+            kept["spec"]["initContainers"] = [{"name": entry["name"]} for entry in pod["initContainers"]]
     return {**job, "spec": {**spec, "template": kept}}
 
 

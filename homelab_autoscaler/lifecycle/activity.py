@@ -1,7 +1,7 @@
 """Decides whether a slot's activity check keeps its machine on. See docs/design/activity.md.
 
 Three places wait for an idle answer: the idle release, the shutdown guards before the cordon, and the shutdown after
-its drain. Each reports a `Waiting` condition, for which `controllers/slot/activity.py` runs the check. A driver's
+its drain. Each reports a `Waiting` condition, for which `controllers/slot/activity.py` runs the check. The
 shutdown Job then asks once more. This module writes nothing.
 """
 
@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.takeover import Stage, Taker
-from homelab_autoscaler.lifecycle.jobs.client import power_request_of
-from homelab_autoscaler.lifecycle.jobs.command import build_power_command, check_request
+from homelab_autoscaler.lifecycle.jobs.client import has_check_container, power_request_of
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command, check_request, with_activity_check
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import Activity
@@ -41,7 +41,6 @@ UNKNOWN: Final = "ActivityUnknown"
 CHECKING: Final = new_condition(SlotCondition.WAITING, True, "CheckingActivity", "checking whether it is in use")
 _RECENTLY_USED: Final = "it was recently in use, so it stays on until a second check in a row finds it idle"
 MAX_ANSWER_AGE: Final = timedelta(minutes=5)
-MAX_ANSWER_AGE_FOR_SCRIPT: Final = timedelta(seconds=10)
 
 
 def find_wait(
@@ -72,25 +71,13 @@ def find_shutdown_wait(snapshot: SlotSnapshot, max_age: timedelta = MAX_ANSWER_A
     return find_wait(snapshot.slot, snapshot.now, max_age, heartbeat_lost=bool(snapshot.heartbeat_lost))
 
 
-def find_job_wait(snapshot: SlotSnapshot) -> Condition | None:
-    """Like `find_shutdown_wait`, directly before the Job starts."""
-    return find_shutdown_wait(
-        snapshot, MAX_ANSWER_AGE_FOR_SCRIPT if has_user_container(snapshot.slot) else MAX_ANSWER_AGE
-    )
-
-
-def find_running_job_wait(snapshot: SlotSnapshot, job: Job) -> Condition | None:
-    """Like `find_shutdown_wait`, for a Job whose pod is starting. The end of an override also stops that Job."""
+def find_job_wait(snapshot: SlotSnapshot, job: Job) -> Condition | None:
+    """Like `find_shutdown_wait`, for a Job that asks the machine itself, unless it was created for an override."""
     request = power_request_of(job)
-    if request is not None and request.check is None and current_check(snapshot) is not None:
+    has_check = has_check_container(job) or (request is not None and request.check is not None)
+    if not job.suspended and not has_check and current_check(snapshot) is not None:
         return CHECKING
     return find_shutdown_wait(snapshot, timedelta.max)
-
-
-def has_user_container(slot: Node) -> bool:
-    """Return whether the shutdown Job begins with a user's container, which does not run the check."""
-    shutdown = slot.spec.power.shutdown if slot.spec.power else None
-    return slot.spec.shutdown_pod_spec is not None or (shutdown is not None and shutdown.before is not None)
 
 
 def reported_wait(slot: Node) -> Condition | None:
@@ -144,10 +131,11 @@ def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
 def build_shutdown_command(snapshot: SlotSnapshot, image: str) -> PowerCommand:
     """Return the slot's power-off command, with its check or its override."""
     command = build_power_command(snapshot.slot, PowerAction.OFF, image)
+    if (check := current_check(snapshot)) is not None:
+        return with_activity_check(command, check, image)
     if command.request is None:
         return command
-    request = replace(command.request, check=current_check(snapshot), overrides_use=snapshot.overrides_use)
-    return replace(command, request=request)
+    return replace(command, request=replace(command.request, overrides_use=snapshot.overrides_use))
 
 
 def _active_test(slot: Node, now: datetime) -> PowerTest | None:

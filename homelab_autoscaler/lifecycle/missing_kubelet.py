@@ -29,7 +29,7 @@ MESSAGE: Final = (
 
 def is_overdue(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the kubelet of such a machine is missing, and no startup may still bring it up."""
-    is_protected = snapshot.has_owner or (snapshot.went_silent_in_use and snapshot.has_pending_shutdown)
+    is_protected = snapshot.has_owner or (snapshot.is_unreachable_after_use and snapshot.has_pending_shutdown)
     if not is_protected or not snapshot.heartbeat_lost:
         return False
     claim, orphaned, group = snapshot.owning_claim, snapshot.orphaned_shutdown, snapshot.group

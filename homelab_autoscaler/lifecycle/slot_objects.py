@@ -253,7 +253,7 @@ class SlotObjects:
         return is_shedding or self.takeover.is_forced or (schedule is not None and schedule.spec.kill_switch)
 
     @property
-    def went_silent_in_use(self) -> bool:
+    def is_unreachable_after_use(self) -> bool:
         """Whether the machine was in use until it stopped responding. It then gets no power-off."""
         record = self.activity
         if not record.recently_used or record.answer is None or not self.heartbeat_lost or self.overrides_use:

@@ -91,7 +91,7 @@ class SlotSnapshot(SlotObjects):
         first, which is harmless for a machine that is already off. A machine that was in use gets none.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        skips_attempt = not claim.deleting or (self.went_silent_in_use and not self.shutdown_record.in_progress)
+        skips_attempt = not claim.deleting or (self.is_unreachable_after_use and not self.shutdown_record.in_progress)
         stopped_counts_as_off = heartbeat_stopped and (skips_attempt or self._shutdown_was_attempted(claim))
         return needs_shutdown(
             claim, self.jobs, appears_off=stopped_counts_as_off, record=PendingShutdown.read(self.slot)

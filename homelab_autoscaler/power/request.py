@@ -28,6 +28,8 @@ ENV_MESSAGE_PATH: Final = "HOMELAB_MESSAGE_PATH"
 """The path of the container's termination message file."""
 CONTAINER: Final = "power"
 """The name of the container that runs the drivers."""
+CHECK_CONTAINER: Final = "activity-check"
+"""The name of the init container that runs the activity check before a user's container."""
 COMMAND: Final = ("homelab-autoscaler", "power", "run")
 """The command of a Job that powers a machine on or off."""
 PROBE_COMMAND: Final = ("homelab-autoscaler", "power", "probe")
@@ -170,7 +172,7 @@ class PowerRequest:
 
     Attributes:
         action: Power on, power off or query.
-        steps: The devices to use, in order. The last one confirms the result.
+        steps: The devices to use, in order. The last one confirms the result. Without any, only `check` runs.
         timeout_seconds: The time from the Job's start until it is terminated.
         debug: Whether a query writes a transcript to the pod's log.
         verified_meters: The `meter_id` of each meter that has measured the running machine in an earlier Job.

@@ -141,6 +141,10 @@ def _change_power(request: PowerRequest, context: DriverContext, evidence: Evide
     """Power the machine on or off, and return the message of the last step."""
     check = request.check if context.is_shutdown and not request.overrides_use else None
     context.idle_guard = guard = IdleGuard(check, context) if check else None
+    if guard and not request.steps:
+        context.deadline = deadline
+        guard.require_idle(is_shutting_down=False)
+        return "the activity check allows the shutdown"
     _measure_before_shutdown(request.steps, context, evidence, deadline)
     *earlier_steps, last_step = request.steps
     for number, step in enumerate(earlier_steps, start=1):

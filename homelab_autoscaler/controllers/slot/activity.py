@@ -7,18 +7,16 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.driver_catalog import reports_state
-from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim
+from homelab_api.v2alpha1 import ClaimCondition, Node
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK
 from homelab_autoscaler.lifecycle import activity
-from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
-from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, driver_steps
+from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start
+from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.power_on import has_come_on
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
-from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
@@ -76,15 +74,12 @@ def _advance(deps: ControllerDependencies, snapshot: SlotSnapshot, wait: Conditi
     """Follow the check's Job, start one or discard an obsolete answer. Return when to requeue, or None."""
     slot, record, claim = snapshot.slot, snapshot.activity, snapshot.owning_claim
     if claim is not None and claim.wants_machine and claim.is_starting_up:
-        # Any other write waits, because it could conflict with those of the startup.
-        if record.recently_used and _was_found_off(deps, snapshot, claim):
-            _store(deps, snapshot, ActivityRecord())
-        return None
+        return None  # A write could conflict with those of the startup.
     if (job := deps.cached.jobs.get(_job_name(slot), slot.namespace)) is not None:
         return _follow_job(deps, snapshot, job)
     if wait is None and not _is_script_starting(deps, snapshot):
         if not _is_power_off_due(snapshot):
-            _store(deps, snapshot, ActivityRecord() if _serves_in_new_boot(snapshot) else record.without_answer())
+            _store(deps, snapshot, ActivityRecord() if _is_claimed_in_new_boot(snapshot) else record.without_answer())
         return None
     _store(deps, snapshot, replace(record, due_since=record.due_since or snapshot.now.replace(microsecond=0)))
     if wait not in (None, activity.CHECKING) and snapshot.now < (ask_at := _next_check_at(snapshot, deps.settings)):
@@ -132,11 +127,9 @@ def _follow_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) 
 
 
 def _is_script_starting(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
-    """Return whether a shutdown script is so slow to start, as during an image pull, that it needs a new answer."""
+    """Return whether the user's container has yet to follow its check. The kubelet pulls its image in between."""
     job = snapshot.unrecorded_shutdown_job
-    if job is None or job.finished or not activity.has_user_container(snapshot.slot):
-        return False
-    return activity.find_job_wait(snapshot) == activity.CHECKING and not deps.pods.has_started(job)
+    return job is not None and not job.finished and has_check_container(job) and deps.pods.is_waiting_after_check(job)
 
 
 def _is_power_off_due(snapshot: SlotSnapshot) -> bool:
@@ -150,18 +143,7 @@ def _is_power_off_due(snapshot: SlotSnapshot) -> bool:
     return idle is not None and idle.status == "True" and (idle.last_transition_time or due_since) <= due_since
 
 
-def _was_found_off(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the power device showed the claim's startup Job that the machine was off, and not disconnected."""
-    power = snapshot.slot.spec.power
-    steps = driver_steps(power, PowerAction.ON) if power and not power.sleep else ()
-    job = next((job for job in snapshot.jobs if job.succeeded and job.name == claim.status.job_name), None)
-    if job is None or not any(reports_state(step.driver, step.settings) for step in steps):
-        return False
-    driver_exit = deps.pods.driver_exit(job)
-    return driver_exit is not None and not driver_exit.was_already_on
-
-
-def _serves_in_new_boot(snapshot: SlotSnapshot) -> bool:
+def _is_claimed_in_new_boot(snapshot: SlotSnapshot) -> bool:
     claim, used_boot = snapshot.owning_claim, snapshot.activity.boot_id
     return bool(claim and claim.wants_machine and used_boot) and snapshot.takeover.ready_boot_id not in {"", used_boot}
 

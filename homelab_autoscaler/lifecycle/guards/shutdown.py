@@ -11,7 +11,7 @@ from homelab_autoscaler.lifecycle import activity, events, missing_kubelet, powe
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.intent import IntentInput
-from homelab_autoscaler.lifecycle.jobs.client import power_request_of
+from homelab_autoscaler.lifecycle.jobs.client import has_check_container, power_request_of
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
@@ -24,7 +24,9 @@ from homelab_autoscaler.slot.power_on_record import PowerOnState
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from homelab_api.core import Job
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 _INHIBITOR_RETRY_SECONDS: Final = 300
 
@@ -209,9 +211,9 @@ def protected_node(inputs: GuardInput) -> Blocked | None:
     )
 
 
-def silent_after_use(inputs: GuardInput) -> Blocked | None:
+def unreachable_after_use(inputs: GuardInput) -> Blocked | None:
     """A machine that was in use until it stopped responding is off already, or is still in use."""
-    if not inputs.snapshot.went_silent_in_use:
+    if not inputs.snapshot.is_unreachable_after_use:
         return None
     message = "the machine was in use before it stopped responding, so it gets no power-off"
     effect = Effect.CANCEL if inputs.snapshot.shutdown_record.in_progress else Effect.DELAY
@@ -238,7 +240,7 @@ def activity_unchecked(inputs: GuardInput) -> Blocked | None:
         if wait and (_has_begun(inputs) or activity.must_pods_leave(snapshot, inputs.operator)):
             return None
     else:
-        wait = activity.find_job_wait(snapshot) if job.suspended else activity.find_running_job_wait(snapshot, job)
+        wait = activity.find_job_wait(snapshot, job)
     return Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval)) if wait else None
 
 
@@ -248,20 +250,25 @@ def retry_backoff(inputs: GuardInput) -> Blocked | None:
     refused_at = snapshot.takeover.refused_at
     if refused_at is None or not snapshot.is_kubelet_running:
         return None
-    if record.inhibited and snapshot.takeover.was_checked_since_refusal and not snapshot.overrides_use:
-        return None  # The activity check decides when to try again.
-    if snapshot.overrides_use and _was_refused_before_override(snapshot):
-        return None
-    is_patient = record.inhibited and not snapshot.overrides_use
-    seconds = _INHIBITOR_RETRY_SECONDS if is_patient else inputs.settings.power_off_wait
-    until = refused_at + timedelta(seconds=seconds)
+    until = refused_at + timedelta(seconds=_retry_delay(snapshot, inputs.settings))
     message = f"the shutdown is retried after {format_time(until)} ({record.last_error or 'its Job did not run'})"
     return Blocked("ShutdownRefused", message, until) if refused_at <= snapshot.now < until else None
 
 
-def _was_refused_before_override(snapshot: SlotSnapshot) -> bool:
-    requests = (power_request_of(job) for job in snapshot.jobs if job.name == snapshot.shutdown_record.job_name)
-    return any(request is not None and not request.overrides_use for request in requests)
+def _retry_delay(snapshot: SlotSnapshot, settings: Settings) -> float:
+    record = snapshot.shutdown_record
+    if snapshot.overrides_use:
+        is_override_new = any(_respects_use(job) for job in snapshot.jobs if job.name == record.job_name)
+        return 0 if is_override_new else settings.power_off_wait
+    if not record.inhibited:
+        return settings.power_off_wait
+    # After an answer, the activity check decides when to try again.
+    return 0 if snapshot.takeover.was_checked_since_refusal else _INHIBITOR_RETRY_SECONDS
+
+
+def _respects_use(job: Job) -> bool:
+    request = power_request_of(job)
+    return has_check_container(job) if request is None else not request.overrides_use
 
 
 def flapping(inputs: GuardInput) -> Blocked | None:

@@ -69,7 +69,7 @@ GUARDS: Final = (
     Guard(shutdown.undrainable_for_owner, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(shutdown.powered_on_by_owner, SHUTDOWN, when_shed=KEEPS_CLAIM, alternative=Alternative.LEAVE_TO_OWNER),
     Guard(shutdown.kubelet_missing, SHUTDOWN),
-    Guard(shutdown.silent_after_use, SHUTDOWN),
+    Guard(shutdown.unreachable_after_use, SHUTDOWN),
     Guard(shutdown.recovering, SHUTDOWN),
     Guard(shutdown.claim_failed_while_running, SHUTDOWN, when_shed=SKIPPED),
     Guard(shutdown.mass_failure, SHUTDOWN, when_shed=SKIPPED),

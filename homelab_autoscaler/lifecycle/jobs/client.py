@@ -16,7 +16,7 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.names import label_value
-from homelab_autoscaler.power.request import PowerRequest
+from homelab_autoscaler.power.request import CHECK_CONTAINER, PowerRequest
 from homelab_autoscaler.runtime import (
     AlreadyExistsError,
     BadRequestError,
@@ -253,6 +253,12 @@ def template_annotations(job: Job) -> dict[str, str]:
 def runs_power_driver(job: Job) -> bool:
     """Return whether the Job runs a built-in power driver, and not a user's script."""
     return names.ANNOTATION_POWER_REQUEST in template_annotations(job)
+
+
+def has_check_container(job: Job) -> bool:
+    """Return whether the Job runs the activity check before a user's container."""
+    spec = job.spec.template.get("spec")
+    return isinstance(spec, dict) and any(entry["name"] == CHECK_CONTAINER for entry in spec.get("initContainers", ()))
 
 
 def power_request_of(job: Job) -> PowerRequest | None:

@@ -28,6 +28,7 @@ from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_api.v2alpha1.power import Placement, PowerOn
 from homelab_autoscaler import package_version
 from homelab_autoscaler.power.request import (
+    CHECK_CONTAINER,
     COMMAND,
     ENV_MESSAGE_PATH,
     ENV_REQUEST,
@@ -66,6 +67,7 @@ class PowerCommand:
         before: A user container that must succeed before the power command.
         after: A user container that runs after the power command.
         lan: The LAN that the Job must reach through the host network, or "" to use the pod network.
+        check: The activity check that must succeed before a script or `before` starts.
     """
 
     pod: MinimalPodSpec
@@ -73,12 +75,13 @@ class PowerCommand:
     before: ContainerSpec | None = None
     after: ContainerSpec | None = None
     lan: str = ""
+    check: PowerCommand | None = None
 
     def digest(self) -> str:
         """Return a hash of the command and the operator version, used to detect outdated Jobs."""
         containers = [spec.to_json() if spec else None for spec in (self.pod, self.before, self.after)]
         request = self.request.to_json() if self.request else ""
-        text = json.dumps([package_version(), containers, request], sort_keys=True)
+        text = json.dumps([package_version(), containers, request, self.check and self.check.digest()], sort_keys=True)
         return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
@@ -175,6 +178,15 @@ def build_activity_check_command(slot: Node, check: CheckRequest, image: str) ->
     probe = _probe_command(slot, (), shutdown, image)
     assert probe.request is not None
     return replace(probe, request=replace(probe.request, check=check))
+
+
+def with_activity_check(command: PowerCommand, check: CheckRequest, image: str) -> PowerCommand:
+    """Return a shutdown in which the check precedes each driver command and the user's container."""
+    if command.request is None or command.before is not None:
+        pod = MinimalPodSpec(image=image, command=list(COMMAND), resources=_DRIVER_RESOURCES)
+        request = PowerRequest(PowerAction.OFF, (), PROBE_TIMEOUT_SECONDS, check=check)
+        command = replace(command, check=PowerCommand(pod, request))
+    return replace(command, request=replace(command.request, check=check)) if command.request else command
 
 
 def _probe_steps(slot: Node) -> list[DriverStep]:
@@ -274,8 +286,11 @@ def configure_driver_container(
     numbered_names = (f"{_SECRET_VOLUME_PREFIX}-{number}" for number in count())
     free_names = (name for name in numbered_names if name not in used_names)
     volume_by_secret = {name: next(free_names) for name in secret_names}
+    request_variable = _env_from_annotation(ENV_REQUEST, names.ANNOTATION_POWER_REQUEST)
+    if container["name"] == CHECK_CONTAINER:  # The annotation belongs to the container with the power command.
+        request_variable = {"name": ENV_REQUEST, "value": request.to_json().replace("$", r"\u0024")}
     container["env"] += [
-        _env_from_annotation(ENV_REQUEST, names.ANNOTATION_POWER_REQUEST),
+        request_variable,
         _env_from_annotation(ENV_UNSUSPEND_TOKEN, names.ANNOTATION_UNSUSPEND_TOKEN),
         {"name": ENV_SECRET_DIRS, "value": ":".join(secret_paths.values())},
         {"name": ENV_MESSAGE_PATH, "value": MESSAGE_PATH},

@@ -24,7 +24,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.lifecycle.jobs.client import is_controlled_by, job_timeout_start, runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.spec import BEFORE_CONTAINER
-from homelab_autoscaler.power.request import CONTAINER
+from homelab_autoscaler.power.request import CHECK_CONTAINER, CONTAINER
 from homelab_autoscaler.power.result import NOTHING_SENT_CODES, ExitCode, OnOrOff, PowerResult
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, get_or_none, reread
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
@@ -79,7 +79,7 @@ class _PodObservation:
     @property
     def may_have_sent_command(self) -> bool:
         if self.driver_exit is not None and self.driver_exit.sent_nothing:
-            return self.has_hook
+            return self.has_hook and self.may_have_started
         return self.may_have_started
 
 
@@ -152,21 +152,19 @@ class JobPodInspector:
 
     def has_started_or_may_start(self, job: Job, now: datetime) -> bool:
         """Return whether a container of the unsuspended Job has started or still has time to start."""
-        return now < job_timeout_start(job, now) + self.pod_timeout or self.has_started(job)
+        return now < job_timeout_start(job, now) + self.pod_timeout or any(map(_has_started, self._list_pods(job)))
 
-    def has_started(self, job: Job) -> bool:
-        """Return whether any container of the Job has started."""
-        return any(pod.ever_ran for pod in self._list_pods(job))
+    def is_waiting_after_check(self, job: Job) -> bool:
+        """Return whether the Job's activity check has succeeded, and the next container has not started yet."""
+        checks = (_container_status(pod, CHECK_CONTAINER) for pod in self._list_pods(job) if not _has_started(pod))
+        return any(check and check.terminated and not check.terminated[0] for check in checks)
 
     def has_command_begun(self, job: Job) -> bool:
         """Return whether the container that sends the power command has started, ignoring `before`."""
         pods = self._list_pods(job)
         if not runs_power_driver(job):
-            return any(pod.ever_ran for pod in pods)
-        statuses = (
-            entry for pod in pods for entry in (*pod.status.container_statuses, *pod.status.init_container_statuses)
-        )
-        return any(entry.name == CONTAINER and entry.ever_started for entry in statuses)
+            return any(_has_started(pod) for pod in pods)
+        return any(entry.ever_started for pod in pods if (entry := _container_status(pod, CONTAINER)))
 
     def check_start_problem(self, job: Job, now: datetime) -> tuple[str, datetime | None]:
         """Return why an unfinished Job's pod is not running (or ""), and when to check again (or None).
@@ -183,7 +181,7 @@ class JobPodInspector:
         if pod is None or pod.ended or pod.status.phase == "Running":
             return "", None
         problem = problem_from_status(pod)
-        if not problem and not pod.ever_ran:
+        if not problem and not _has_started(pod):
             problem = problem_from_events(self._list_events(pod))
         if not problem:
             return "", now + self.pod_timeout / _STARTING_POLL_DIVISOR
@@ -212,7 +210,7 @@ class JobPodInspector:
                 previous = observation.pods.get(pod.uid, _PodObservation())
                 is_status_trusted = node_ready.get(pod.spec.node_name, True)  # An unscheduled pod has no Node.
                 observation.pods[pod.uid] = _PodObservation(
-                    may_have_started=previous.may_have_started or pod.ever_ran or not is_status_trusted,
+                    may_have_started=previous.may_have_started or _has_started(pod) or not is_status_trusted,
                     status_is_final=_is_status_final(pod, self.pod_timeout),
                     driver_exit=read_driver_exit(job, pod) or previous.driver_exit,
                     has_hook=any(entry.name == BEFORE_CONTAINER for entry in pod.spec.init_containers),
@@ -222,7 +220,7 @@ class JobPodInspector:
                 # Keep the earlier problem for a terminating pod, whose status soon shows only that it was killed.
                 # Clear it if the pod has started and no longer shows a problem.
                 problem = "" if pod.deleting else problem_from_status(pod)
-                if problem or (pod.ever_ran and not pod.deleting):
+                if problem or (_has_started(pod) and not pod.deleting):
                     observation.problem = problem
             observation.unfinished_pods = frozenset(pod.uid for pod in pods if not pod.ended)
             return replace(observation, pods=dict(observation.pods))
@@ -324,6 +322,19 @@ class JobPodInspector:
         return ready is not None and ready.status == "True"
 
 
+def _has_started(pod: Pod) -> bool:
+    """Return whether a container has started, other than the activity check, which changes nothing."""
+    if _container_status(pod, CHECK_CONTAINER) is None:
+        return pod.ever_ran
+    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
+    return any(entry.ever_started for entry in statuses if entry.name != CHECK_CONTAINER)
+
+
+def _container_status(pod: Pod, name: str) -> ContainerStatus | None:
+    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
+    return next((entry for entry in statuses if entry.name == name), None)
+
+
 def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
     """Return whether this status can be trusted as the pod's last one, if the pod is gone at the next inspection.
 
@@ -337,7 +348,8 @@ def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
     created, deletion_time = pod.metadata.creation_timestamp, pod.metadata.deletion_timestamp
     if created is None or deletion_time is None:
         return False
-    waiting_reasons = [entry.waiting_reason for entry in pod.status.container_statuses]
+    unfinished = [entry for entry in pod.status.init_container_statuses if not entry.terminated]
+    waiting_reasons = [entry.waiting_reason for entry in unfinished[:1] or pod.status.container_statuses]
     stuck = bool(waiting_reasons) and all(reason and reason not in STARTING_REASONS for reason in waiting_reasons)
     return stuck or not pod.spec.node_name or deletion_time - created >= pod_timeout
 
@@ -415,7 +427,9 @@ def describe_exit(pod: Pod, container: ContainerStatus) -> tuple[int, str]:
     """Return a container's exit code and its termination message as text for users, or (0, "") until it exits."""
     code, message = container.terminated or (0, "")
     is_driver = container.name == CONTAINER and names.ANNOTATION_POWER_REQUEST in pod.metadata.annotations
-    return code, PowerResult.parse(message).describe(code) if is_driver else message
+    return code, PowerResult.parse(message).describe(
+        code
+    ) if is_driver or container.name == CHECK_CONTAINER else message
 
 
 def _explain_exit(pod: Pod, container: ContainerStatus, message: str) -> str:
@@ -494,14 +508,13 @@ class DriverExit:
 
 
 def read_driver_exit(job: Job, pod: Pod) -> DriverExit | None:
-    """Return how the pod's power driver exited, or None if it has not.
+    """Return how the pod's power driver, or an activity check that stopped the pod, exited. None if it has not.
 
     The result is also None for a user script, whose exit code and termination message are never interpreted.
     """
-    if not runs_power_driver(job):
-        return None
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    driver = next((entry for entry in statuses if entry.name == CONTAINER), None)
+    driver = _container_status(pod, CHECK_CONTAINER)
+    if driver is None or driver.terminated is None or driver.terminated[0] == ExitCode.DONE:
+        driver = _container_status(pod, CONTAINER) if runs_power_driver(job) else None
     if driver is None or driver.terminated is None:
         return None
     code, message = driver.terminated

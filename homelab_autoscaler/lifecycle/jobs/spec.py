@@ -16,7 +16,7 @@ from homelab_api.schema import DNS_SUBDOMAIN_PATTERN
 from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_autoscaler.claim.names import job_name, label_value, slot_labels
 from homelab_autoscaler.lifecycle.jobs.command import configure_driver_container, lan_affinity
-from homelab_autoscaler.power.request import CONTAINER
+from homelab_autoscaler.power.request import CHECK_CONTAINER, CONTAINER
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID
 from homelab_autoscaler.slot.pod_policy import TOKEN_DIRECTORY, token_not_mounted_reason
 
@@ -110,8 +110,8 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
         owners = [claim.owner_reference(controller=True), slot.owner_reference()]
     pod_spec = _pod_spec(name, job_type, slot, claim, command, options)
     lan_expressions = lan_affinity(command.lan, options.lans()) if command.lan else []
-    # A power driver uses the operator's image. A script, which has no `request`, uses its own.
-    preferred_node = options.image_node if command.request else ""
+    # Drivers and checks use the operator's image. A script uses its own.
+    preferred_node = options.image_node if command.request or command.check else ""
     pod_spec["affinity"] = _node_affinity(slot.spec.kubernetes_node_name, pool_nodes, lan_expressions, preferred_node)
     return {
         "metadata": {
@@ -179,9 +179,19 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
     if pod.service_account and token_not_mounted_reason(pod, options.token_accounts) is None:
         mount_service_account_token(spec, pod)
     _report_logs_on_error(spec, except_container=CONTAINER if command.request is not None else "")
+    if command.check is not None:
+        _add_check_container(spec, command.check, job_env)
     if priority_class := pod.priority_class_name or options.priority_class:
         spec["priorityClassName"] = priority_class
     return spec
+
+
+def _add_check_container(spec: JsonObject, check: PowerCommand, job_env: Mapping[str, str]) -> None:
+    assert check.request is not None
+    container = _container(CHECK_CONTAINER, check.pod, job_env)
+    used_names = {volume["name"] for volume in spec["volumes"]}
+    spec["volumes"] += configure_driver_container(container, check.request, used_names)
+    spec["initContainers"] = [container, *spec.get("initContainers", ())]
 
 
 def _report_logs_on_error(spec: JsonObject, except_container: str) -> None:

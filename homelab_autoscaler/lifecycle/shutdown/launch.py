@@ -167,7 +167,7 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
 
 def wait_until_idle(ctx: TransitionContext) -> None:
     """Wait with the drained Node until the activity check finds the machine idle."""
-    if (wait := activity.find_job_wait(ctx.snapshot)) is not None:
+    if (wait := activity.find_shutdown_wait(ctx.snapshot)) is not None:
         raise RequeueError(ctx.deps.after_retry_interval(ctx.snapshot.now), wait)
 
 

@@ -184,21 +184,28 @@ class PodWorker:
             try:
                 await self._context.runtime.prepare(self._pod)
             except NotReadyYetError as error:
-                for state in self._main_states:
-                    state.waiting = (error.waiting, str(error))
-                await self._post_status()
-                await self._context.events.record(self._pod, "Warning", error.event, str(error))
-                await self._context.clock.sleep(self._context.timings.prepare_retry)
+                await self._report_and_wait(error, *self._main_states)
             else:
                 return not self._stopping
         return False
+
+    async def _report_and_wait(self, error: NotReadyYetError, *states: ContainerState) -> None:
+        for state in states:
+            state.waiting = (error.waiting, str(error))
+        await self._post_status()
+        await self._context.events.record(self._pod, "Warning", error.event, str(error))
+        await self._context.clock.sleep(self._context.timings.prepare_retry)
 
     async def _run_with_restarts(self, container: JsonObject, state: ContainerState, *, init: bool) -> None:
         # An init container that has succeeded never runs again, even with restartPolicy Always.
         policy = "OnFailure" if init and self._restart_policy == "Always" else self._restart_policy
         exit_count = 0
         while not self._stopping:
-            await self._run_once(container, state, init=init)
+            try:
+                await self._run_once(container, state, init=init)
+            except NotReadyYetError as error:  # A kubelet pulls each image just before it starts the container.
+                await self._report_and_wait(error, state)
+                continue
             await self._post_status()
             result = state.exit
             if result is None or not self._should_restart(policy, result):
@@ -252,7 +259,7 @@ class PodWorker:
         try:
             return await asyncio.shield(starting)
         except asyncio.CancelledError:
-            with contextlib.suppress(StartError):
+            with contextlib.suppress(StartError, NotReadyYetError):
                 await (await starting).stop(grace=0)
             raise
 

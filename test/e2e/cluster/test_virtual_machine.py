@@ -52,6 +52,10 @@ truncate --size=1G /run/e2e-file
 systemd-run --collect --unit=e2e-rsync rsync --bwlimit=1 -e 'ssh -i /run/e2e-key -o StrictHostKeyChecking=no' \
   /run/e2e-file 127.0.0.1:/var/tmp
 """
+DROP_IN = "/etc/homelab-autoscaler/activity.d/film"
+ADD_LATE_USE = f"""
+echo 'mkdir /run/e2e-asked && echo idle || echo in use: a film has begun' | install -D /dev/stdin {DROP_IN}
+"""
 LOGIND = "busctl call org.freedesktop.login1"
 LOGIN = "root used a terminal in the last hour"
 
@@ -304,6 +308,9 @@ def test_activity_check_reads_sessions_and_inhibitors_from_logind(init, guest):
     wait_for_answer(guest, "in use: player inhibits sleep", "--sleep")
 
     guest.run("systemctl stop 'e2e-*'")
+    job = guest.run("env -i nohup sleep 1d >/dev/null 2>&1 & echo $!")  # Only its cgroup shows the login.
+    wait_for_answer(guest, "in use: root is running sleep")
+    guest.run(f"kill {job}")
     wait_for_answer(guest, "idle")
 
 
@@ -345,6 +352,22 @@ def test_activity_check_keeps_the_machine_on_until_use_ends_or_is_overridden(
     guest.run("systemctl stop e2e-rsync")  # This fails unless the transfer is still running.
     assert wait_until_off(pool, guest) == "shutdown"
     installation.doctor()
+
+
+@pytest.mark.vm
+def test_activity_check_runs_again_before_a_shutdown_script(init, pool, installation, cluster, guest):
+    init(*POWER_OFF)
+    script = pool.slot_body(guest)["spec"]["shutdownPodSpec"] | {"timeoutSeconds": 300}
+    pool.change(guest, shutdownPodSpec=script, power={"shutdown": None})
+    guest.run(ADD_LATE_USE)
+    installation.command("unclaim", guest.name)
+    wait_until_in_use(pool, guest, "a film has begun")
+    cluster.until("the node is uncordoned", lambda: not guest.node()["spec"].get("unschedulable"))
+    assert (len(failed_jobs(cluster)), pool.commands(guest)) == (1, [])
+
+    guest.run(f"rm {DROP_IN}")
+    assert wait_until_off(pool, guest) == "shutdown"
+    assert pool.commands(guest) == ["off"]
 
 
 @pytest.mark.vm

@@ -39,6 +39,7 @@ RSYNC = "root is running rsync"
 REDFISH, SCRIPTS = redfish_slot_spec("m"), {}
 BEFORE = REDFISH | {"power": {"startup": REDFISH["power"], "shutdown": REDFISH["power"] | {"before": {"image": "app"}}}}
 each_method = pytest.mark.parametrize("slot", [REDFISH, SCRIPTS], ids=["driver", "script"])
+each_user_container = pytest.mark.parametrize("slot", [SCRIPTS, BEFORE], ids=["script", "before"])
 
 
 @pytest.fixture
@@ -139,6 +140,18 @@ def end_of_window(cluster, slot=REDFISH):
     cluster.run(360)
 
 
+def keep_in_use(cluster, cause=idle_timeout, slot=REDFISH, **group):
+    """Make a power-off due for this cause, and wait until a transfer blocks it."""
+    cluster.scripts.use["m"].program = RSYNC
+    cause(cluster, slot, **group)
+    wait_for_reason(cluster)
+
+
+def disconnect(cluster):
+    cluster.scripts.use["m"].is_connected = False
+    cluster.set_behaviour("m", kubelet_hung=True)
+
+
 @pytest.mark.slow
 @each_method
 def test_idle_machine_is_asked_only_when_its_release_is_due(cluster, slot):
@@ -155,9 +168,7 @@ def test_idle_machine_is_asked_only_when_its_release_is_due(cluster, slot):
 @each_method
 @pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, power_button_with_kept_node])
 def test_machine_in_use_accepts_pods_and_powers_off_afterwards(cluster, use, cause, slot):
-    use.program = RSYNC
-    cause(cluster, slot)
-    wait_for_reason(cluster)
+    keep_in_use(cluster, cause, slot)
     cluster.run(620)
     assert (check_count(cluster), shutdown_count(cluster)) == (3, 0)
     assert cluster.get(Group, "pool").status.health == "healthy"
@@ -175,9 +186,9 @@ def test_machine_in_use_accepts_pods_and_powers_off_afterwards(cluster, use, cau
 @each_method
 @pytest.mark.parametrize("cause", [keep_off, delete_claim, delete_slot, end_of_window])
 def test_pods_that_must_leave_are_evicted_and_only_the_power_off_waits(cluster, use, cause, slot):
-    use.program = RSYNC
-    cause(cluster, slot, **({"drain": {"timeout": "1m", "onTimeout": "Force"}} if cause is keep_off else {}))
-    wait_for_reason(cluster)
+    keep_in_use(
+        cluster, cause, slot, **({"drain": {"timeout": "1m", "onTimeout": "Force"}} if cause is keep_off else {})
+    )
     cluster.run(1900)
     assert (cluster.node().spec.unschedulable, cluster.get(Pod, "app"), shutdown_count(cluster)) == (True, None, 0)
     use.program = ""
@@ -185,10 +196,8 @@ def test_pods_that_must_leave_are_evicted_and_only_the_power_off_waits(cluster, 
 
 
 @pytest.mark.exhaustive
-def test_undone_keep_off_lets_a_machine_in_use_accept_pods(cluster, use):
-    use.program = RSYNC
-    keep_off(cluster)
-    wait_for_reason(cluster)
+def test_undone_keep_off_lets_a_machine_in_use_accept_pods(cluster):
+    keep_in_use(cluster, keep_off)
     keep_offs.undo_keep_off(user(cluster), cluster.slot())
     cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable, within=10)
 
@@ -196,9 +205,7 @@ def test_undone_keep_off_lets_a_machine_in_use_accept_pods(cluster, use):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("between", [f"in use: {RSYNC}", "nonsense"])
 def test_idle_answers_must_be_consecutive(cluster, use, between):
-    use.program = RSYNC
-    boot(cluster)
-    wait_for_reason(cluster)
+    keep_in_use(cluster)
     for use.output in ("idle", between, "idle"):
         cluster.restart()
         cluster.run(310)
@@ -228,17 +235,38 @@ def test_use_that_begins_during_the_drain_stops_the_power_off(cluster, use, slot
     assert wait_until_off(cluster) > 280, "the second drain gets its full timeout"
 
 
+@pytest.mark.slow
+@pytest.mark.matrix
+@each_user_container
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_use_that_begins_while_the_jobs_pod_starts_stops_the_users_container(cluster, use, slot, is_forced):
+    unclaim(cluster, slot)
+    cluster.until("the pod exists", lambda: any("shutdown" in pod.name for pod in cluster.pods()), within=20, step=0.1)
+    use.program = RSYNC
+    wait_for_reason(cluster, within=10)
+    cluster.run(5)
+    assert (cluster.node().spec.unschedulable, shutdown_count(cluster)) == (False, 0)
+    assert cluster.get(Group, "pool").status.health == "healthy"
+    if is_forced:
+        force(cluster)
+        wait_until_off(cluster, within=15)
+    else:
+        run_pod(cluster)
+
+
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("slot", [SCRIPTS, BEFORE], ids=["script", "before"])
-def test_use_that_begins_during_an_image_pull_stops_the_script(cluster, use, slot):
+@each_user_container
+@pytest.mark.parametrize("begins_after", [10, 41, 47])
+def test_use_that_begins_during_an_image_pull_stops_the_users_container(cluster, use, slot, begins_after):
     cluster.set_power_script("off", "m", image_missing=True)
     unclaim(cluster, slot)
-    cluster.run(40)
+    cluster.run(begins_after)
     use.program = RSYNC
-    cluster.run(25)
+    cluster.run(6)
     cluster.set_power_script("off", "m")
-    cluster.run(400)
+    cluster.run(30)
     assert shutdown_count(cluster) == 0
+    run_pod(cluster)
 
 
 def force(cluster):
@@ -257,10 +285,8 @@ def power_cut(cluster):
 @pytest.mark.matrix
 @pytest.mark.parametrize("cause", [power_button, idle_timeout, unclaim, keep_off])
 @pytest.mark.parametrize("override", [force, kill_switch, power_cut])
-def test_override_powers_off_without_a_check(cluster, use, cause, override):
-    use.program = RSYNC
-    cause(cluster, ups=UPS_SPEC)
-    wait_for_reason(cluster)
+def test_override_powers_off_without_a_check(cluster, cause, override):
+    keep_in_use(cluster, cause, ups=UPS_SPEC)
     override(cluster)
     wait_until_off(cluster, within=30)
     request = power_request_of(next(job for job in cluster.jobs() if "shutdown" in job.name).spec.template)
@@ -285,9 +311,10 @@ def test_force_does_not_apply_to_the_next_boot(cluster, use, cause, code):
 
 
 @pytest.mark.exhaustive
-def test_withdrawn_kill_switch_no_longer_overrides(cluster, use):
+@each_method
+def test_withdrawn_kill_switch_no_longer_overrides(cluster, use, slot):
     cluster.set_power_script("off", "m", image_missing=True)
-    claim = boot(cluster, call=Call.MANUAL, wakeOnDemand=None)
+    claim = boot(cluster, slot, Call.MANUAL, wakeOnDemand=None)
     cluster.create_pod("db")
     cluster.create_pdb("db", {"app": "db"})
     claims.release(user(cluster), claim)
@@ -303,9 +330,7 @@ def test_withdrawn_kill_switch_no_longer_overrides(cluster, use):
 
 @pytest.mark.exhaustive
 def test_reboot_after_the_first_idle_answer_is_safe(cluster, use):
-    use.program = RSYNC
-    boot(cluster)
-    wait_for_reason(cluster)
+    keep_in_use(cluster)
     use.program = ""
     wait_for_reason(cluster, "recently in use", within=320)
     cluster.set_behaviour("m", boot_seconds=120)
@@ -316,27 +341,45 @@ def test_reboot_after_the_first_idle_answer_is_safe(cluster, use):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("has_booted", [False, True])
-def test_use_in_an_earlier_boot_does_not_protect_a_hung_machine(cluster, use, has_booted):
-    use.program = RSYNC
-    boot(cluster, SCRIPTS if has_booted else REDFISH)
-    wait_for_reason(cluster)
+def test_use_in_an_earlier_boot_does_not_protect_a_hung_machine(cluster):
+    keep_in_use(cluster)
     shut_down_manually(cluster)
     cluster.run(200)
     create_pending_pod(cluster.client, "work")
-    cluster.run(60 if has_booted else 0)
-    use.is_connected = False
-    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(60)
+    disconnect(cluster)
     cluster.until("power cycled", lambda: shutdown_count(cluster), within=2400, step=20)
 
 
 @pytest.mark.exhaustive
-def test_machine_that_hangs_in_use_can_be_claimed_and_forced_off(cluster, use):
-    use.program = RSYNC
-    boot(cluster)
-    wait_for_reason(cluster)
-    use.is_connected = False
+def test_suspended_session_is_protected_although_the_device_reported_off(cluster):
+    keep_in_use(cluster)
+    cluster.set_behaviour("m", suspends=True)
+    shut_down_manually(cluster)
+    cluster.run(200)
+    disconnect(cluster)
+    create_pending_pod(cluster.client, "work")
+    cluster.run(2400)
+    assert (cluster.power(), shutdown_count(cluster)) == ("up", 0)
+    assert cluster.condition(cluster.slot(), "NeedsHuman").status == "True"
+
+
+@pytest.mark.exhaustive
+def test_machine_that_loses_only_its_kubelet_in_use_is_power_cycled_once_it_is_idle_and_needed(cluster, use):
+    keep_in_use(cluster)
     cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(200)
+    create_pending_pod(cluster.client, "work")
+    cluster.run(1500)
+    assert shutdown_count(cluster) == 0
+    use.program = ""
+    cluster.until("power cycled", lambda: shutdown_count(cluster), within=1500, step=20)
+
+
+@pytest.mark.exhaustive
+def test_machine_that_hangs_in_use_can_be_claimed_and_forced_off(cluster):
+    keep_in_use(cluster)
+    disconnect(cluster)
     cluster.run(200)
     assert "off, hung or disconnected" in cluster.condition(cluster.slot(), "Observed").message
     claims.claim(user(cluster), cluster.slot(), None)
@@ -391,9 +434,7 @@ def test_denied_check_degrades_the_pool(cluster):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("cause", [idle_timeout, unclaim])
 def test_freeze_and_dry_run_stop_the_checks(cluster, use, cause):
-    use.program = RSYNC
-    cause(cluster)
-    wait_for_reason(cluster)
+    keep_in_use(cluster, cause)
     use.program = ""
     cluster.annotate(
         cluster.get(Group, "pool"), {Freeze.annotation: format_time(cluster.clock.now() + timedelta(minutes=7))}
@@ -434,10 +475,9 @@ def test_failed_check_keeps_the_machine_on_and_degrades_the_pool(cluster, use, p
 
 @pytest.mark.exhaustive
 @each_method
-def test_hung_machine_that_was_not_in_use_is_powered_off(cluster, use, slot):
+def test_hung_machine_that_was_not_in_use_is_powered_off(cluster, slot):
     boot(cluster, slot)
-    use.is_connected = False
-    cluster.set_behaviour("m", kubelet_hung=True)
+    disconnect(cluster)
     wait_until_off(cluster, within=200)
 
 
@@ -454,12 +494,9 @@ def test_machine_without_a_kubelet_stays_on_only_while_it_reports_use(cluster, u
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, delete_claim])
-def test_machine_that_is_disconnected_in_use_gets_no_power_off_even_after_a_failed_wake(cluster, use, cause):
-    use.program = RSYNC
-    cause(cluster)
-    wait_for_reason(cluster)
-    use.is_connected = False
-    cluster.set_behaviour("m", kubelet_hung=True)
+def test_machine_that_is_disconnected_in_use_gets_no_power_off_even_after_a_failed_wake(cluster, cause):
+    keep_in_use(cluster, cause)
+    disconnect(cluster)
     cluster.run(300)
     cluster.create_claim()
     cluster.run(2400)
@@ -470,10 +507,8 @@ def test_machine_that_is_disconnected_in_use_gets_no_power_off_even_after_a_fail
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, delete_claim])
-def test_machine_that_its_user_shuts_down_is_off_and_can_be_woken(cluster, use, cause):
-    use.program = RSYNC
-    cause(cluster)
-    wait_for_reason(cluster)
+def test_machine_that_its_user_shuts_down_is_off_and_can_be_woken(cluster, cause):
+    keep_in_use(cluster, cause)
     shut_down_manually(cluster)
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", within=120, step=5)
     run_pod(cluster, within=40)

@@ -545,7 +545,7 @@ def check_activity_unchecked(cluster, operation):
     assert not cluster.node().spec.unschedulable
 
 
-def check_silent_after_use(cluster, operation):
+def check_unreachable_after_use(cluster, operation):
     """A shutdown that waits for the end of a login is cancelled if the machine goes silent."""
     cluster.scripts.use["m"].login = "alice is logged in"
     prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK})
@@ -559,7 +559,7 @@ def check_silent_after_use(cluster, operation):
 SCENARIOS = {
     shutdown_guards.in_use: check_in_use,
     shutdown_guards.activity_unchecked: check_activity_unchecked,
-    shutdown_guards.silent_after_use: check_silent_after_use,
+    shutdown_guards.unreachable_after_use: check_unreachable_after_use,
     common_guards.ups_unread: check_ups_unread,
     startup_guards.power_cut: check_power_cut,
     shutdown_guards.recovering: check_recovering,

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from homelab_autoscaler.power.request import CHECK_CONTAINER, ENV_REQUEST, PowerRequest
 from homelab_autoscaler.slot.job_identity import ENV_SLOT
 from kube_sandbox.kubelet.runtime import ContainerExit, NotReadyYetError, StartError
 from virtual.activity import MachineUse
@@ -69,30 +70,28 @@ class ScriptRuntime:
 
     async def prepare(self, pod: JsonObject) -> None:
         script = self.scripts.get(_command_and_machine(pod), PowerScript())
-        if script.image_missing:
-            raise NotReadyYetError("no such image", waiting="ImagePullBackOff")
         if isinstance(script.kubelet_error, NotReadyYetError):
             raise script.kubelet_error
 
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> Any:
         del attempt
-        if container["name"] == "before":
-            return _ScriptRun(self._clock, PowerScript(), 0)
         command, machine = _command_and_machine(pod)
         override = self.scripts.get((command, machine))
         script = override or PowerScript()
+        job = pod["metadata"]["ownerReferences"][0]["name"]
+        if container["name"] == CHECK_CONTAINER:
+            text = next(entry["value"] for entry in container["env"] if entry["name"] == ENV_REQUEST)
+            return self._run_driver(PowerRequest.from_json(text), job, machine)
+        if script.image_missing:
+            raise NotReadyYetError("no such image", waiting="ImagePullBackOff")
+        if container["name"] == "before":
+            return _ScriptRun(self._clock, PowerScript(), 0)
         if isinstance(script.kubelet_error, StartError):
             raise script.kubelet_error
-        job = pod["metadata"]["ownerReferences"][0]["name"]
         self.runs.append((command, machine, job))
         power_request = power_request_of(pod)
         if power_request is not None and (override is None or script.killed_after is not None):
-            check = partial(self._check, machine)
-            driver_run = self.latest = DriverRun(
-                self._clock, power_request, job, self._bmc, script.killed_after, check=check
-            )
-            self.tasks.append(driver_run.timer)
-            return driver_run
+            return self._run_driver(power_request, job, machine, script.killed_after)
         acknowledged = True
         for _ in range(script.commands_sent):
             acknowledged = self._fleet[machine].command(command, job).acknowledged
@@ -100,6 +99,12 @@ class ScriptRuntime:
         run = self.latest = _ScriptRun(self._clock, script, code)
         if run.timer is not None:
             self.tasks.append(run.timer)
+        return run
+
+    def _run_driver(self, request: PowerRequest, job: str, machine: str, kill_after: int | None = None) -> DriverRun:
+        check = partial(self._check, machine)
+        run = self.latest = DriverRun(self._clock, request, job, self._bmc, kill_after, check=check)
+        self.tasks.append(run.timer)
         return run
 
     def _check(self, machine: str, command: str) -> str | None:

@@ -21,7 +21,7 @@ def slot_with(check, **spec):
 
 
 def is_optional_by_secret(request):
-    volumes = configure_driver_container({"env": []}, request)
+    volumes = configure_driver_container({"name": "power", "env": []}, request)
     return {volume["secret"]["secretName"]: "optional" in volume["secret"] for volume in volumes}
 
 
