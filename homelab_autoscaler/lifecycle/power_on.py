@@ -1,4 +1,4 @@
-"""Determines who powered a machine on, and whether it therefore stays on when no claim requests it.
+"""Determines who powered a machine on. `manual_power_on.py` decides how long it therefore stays on.
 
 `RULES` is the table, and `current_record` applies it to the slot's stored record. The slot controller stores the
 result, and the guards use it even before it is stored. All functions here are pure. See docs/design/powered-on.md.
@@ -13,18 +13,22 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason, ReclaimSource
 from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.takeover import Stage
-from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_by_user
+from homelab_autoscaler.claim.transitions import end_reason, is_released_by_user
 from homelab_autoscaler.lifecycle import missing_kubelet
+from homelab_autoscaler.lifecycle.boot import (
+    boot_id_of,
+    boot_key,
+    has_booted_since,
+    has_come_on,
+    running_boot_id,
+    with_current_boot,
+)
 from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
-from homelab_autoscaler.phase import find_owning_claim
-from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.power_on_record import BootStage, PowerOnRecord, PowerOnState
@@ -33,13 +37,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from datetime import datetime
 
-    from homelab_api.core import CoreNode, Job
+    from homelab_api.core import Job
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
-
-_IMMEDIATE_RESTART_LIMIT: Final = 2
-"""A machine that comes straight back after this many shutdowns in a row is assumed to power on by itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +96,7 @@ def _booted_after_failed_shutdown(facts: _Facts) -> bool:
         return False
     if not _has_owner(facts) or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
         return False
-    return facts.record.previous_boot_id not in {"", _boot(node)} and _came_on(facts)
+    return facts.record.previous_boot_id not in {"", boot_key(node)} and _came_on(facts)
 
 
 def _still_runs_for_claim(facts: _Facts) -> bool:
@@ -163,14 +164,14 @@ def _has_owner(facts: _Facts) -> bool:
 
 
 def _runs_another_boot(facts: _Facts) -> bool:
-    return _has_booted_since(facts.snapshot, facts.record.reclaimed_boot_id)
+    return has_booted_since(facts.snapshot, facts.record.reclaimed_boot_id)
 
 
 def _is_reclaimed_boot_back(facts: _Facts) -> bool:
     record = facts.record
     if record.reclaimed_boot_stage not in {BootStage.STOPPED, BootStage.RESUMED}:
         return False
-    return _running_boot_id(facts.snapshot, record.reclaimed_boot_id) == _boot_id(record.reclaimed_boot_id)
+    return running_boot_id(facts.snapshot, record.reclaimed_boot_id) == boot_id_of(record.reclaimed_boot_id)
 
 
 def _was_reclaimed_boot_running(facts: _Facts) -> bool:
@@ -181,7 +182,7 @@ def _is_newly_reclaimed_by_button(facts: _Facts) -> bool:
     reclaim = facts.snapshot.reclaim
     if facts.record.reclaimed_boot_id or reclaim is None or reclaim.deleting:
         return False
-    return reclaim.spec.source is ReclaimSource.POWER_BUTTON and _running_boot_id(facts.snapshot, "") != ""
+    return reclaim.spec.source is ReclaimSource.POWER_BUTTON and running_boot_id(facts.snapshot, "") != ""
 
 
 # The table's results
@@ -236,7 +237,9 @@ def _boot_stopped(facts: _Facts) -> PowerOnRecord:
 
 def _boot_remembered(facts: _Facts) -> PowerOnRecord:
     assert facts.snapshot.node is not None
-    return replace(facts.record, reclaimed_boot_id=_boot(facts.snapshot.node), reclaimed_boot_stage=BootStage.RUNNING)
+    return replace(
+        facts.record, reclaimed_boot_id=boot_key(facts.snapshot.node), reclaimed_boot_stage=BootStage.RUNNING
+    )
 
 
 # The table
@@ -327,28 +330,12 @@ def _stored_record(snapshot: SlotSnapshot) -> PowerOnRecord:
 # Power commands, and evidence that needs more than a snapshot
 
 
-def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    """Return whether the kubelet runs, and has started or resumed since the record's boot ID was stored.
-
-    A suspend keeps the boot ID, so a new transition of the Ready condition to True counts too.
-    """
-    node = snapshot.node
-    if node is None or not snapshot.is_kubelet_running:
-        return False
-    if snapshot.is_foreign_node:
-        return False
-    return _boot(node) != record.previous_boot_id or (
-        record.previous_ready_change_at != ""
-        and _ready_changed_at(node, "True") not in {"", record.previous_ready_change_at}
-    )
-
-
 def manual_record(snapshot: SlotSnapshot, previous: PowerOnRecord, settings: Settings) -> PowerOnRecord:
     """Return the record for a machine that has just been found to be powered on manually."""
     state = PowerOnState.BY_OWNER if snapshot.is_reclaimable else PowerOnState.BY_USER
     if previous.since is None and not _came_on_after_slot_creation(snapshot):
         return PowerOnRecord(state)
-    is_immediate = previous.state is PowerOnState.SHUT_DOWN and _may_still_return(snapshot, previous, settings)
+    is_immediate = previous.state is PowerOnState.SHUT_DOWN and may_still_return(snapshot, previous, settings)
     restarts = previous.immediate_restarts + 1 if is_immediate else 0
     return replace(_enter(state, snapshot, previous), immediate_restarts=restarts)
 
@@ -367,16 +354,6 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
     stage = BootStage.STOPPED if record.reclaimed_boot_id else None
     record = replace(record, startup_claim_uid="" if may_be_hung else claim_uid, reclaimed_boot_stage=stage)
     return with_current_boot(replace(record, had_owner=snapshot.is_reclaimable), snapshot.node)
-
-
-def with_current_boot(record: PowerOnRecord, node: CoreNode | None) -> PowerOnRecord:
-    """Return the record with the boot that the next power command applies to."""
-    if node is None:
-        return replace(record, previous_boot_id="", previous_ready_change_at="")
-    # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
-    return replace(
-        record, previous_boot_id=_boot(node), previous_ready_change_at=_ready_changed_at(node, "True", "Unknown")
-    )
 
 
 def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, lease_renewed_at: str) -> PowerOnRecord:
@@ -442,7 +419,7 @@ def may_owner_have_booted(snapshot: SlotSnapshot) -> bool:
     record, claim = snapshot.power_on_record, snapshot.owning_claim
     if record is None or claim is None or record.claim_uid != claim.uid or not snapshot.is_reclaimable:
         return False
-    return _has_booted_since(snapshot, record.previous_boot_id)
+    return has_booted_since(snapshot, record.previous_boot_id)
 
 
 def _is_only_idle(inputs: IntentInput) -> bool:
@@ -457,7 +434,7 @@ def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
     return created is not None and any(at is not None and created < at <= snapshot.now for at in times)
 
 
-def _may_still_return(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
+def may_still_return(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
     """Return whether a machine that powered on directly after its shutdown could still be booting."""
     boot_time = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
     return record.since is not None and snapshot.now <= record.since + timedelta(seconds=boot_time)
@@ -467,42 +444,11 @@ def _enter(state: PowerOnState, snapshot: SlotSnapshot, previous: PowerOnRecord)
     return PowerOnRecord(state, _now(snapshot)).with_reclaimed_boot_of(previous)
 
 
-def _has_booted_since(snapshot: SlotSnapshot, boot: str) -> bool:
-    return _boot_id(boot) != "" and _running_boot_id(snapshot, boot) not in {"", _boot_id(boot)}
-
-
-def _running_boot_id(snapshot: SlotSnapshot, earlier_boot: str) -> str:
-    """Return the Node's boot ID, or "" if its status may be left over from `earlier_boot`.
-
-    A kubelet can renew its Lease before it updates that status, and reports Ready=False when it shuts down.
-    """
-    node = snapshot.node
-    if node is None or node.status_unknown or snapshot.is_foreign_node or not snapshot.is_kubelet_running:
-        return ""
-    is_current = snapshot.power is PowerState.ON or snapshot.heartbeat is Heartbeat.ALIVE or _boot(node) != earlier_boot
-    return _boot_id(_boot(node)) if is_current else ""
-
-
-def _boot_id(boot: str) -> str:
-    """Drop the UID from a result of `_boot`. A kubelet that restarts after a suspend may register a new Node."""
-    return boot.partition("/")[2]
-
-
-def _boot(node: CoreNode) -> str:
-    return f"{node.uid}/{node.status.node_info.boot_id}"[:MAX_TEXT_LENGTH]
-
-
-def _ready_changed_at(node: CoreNode, *statuses: str) -> str:
-    ready = node.condition("Ready")
-    changed_at = ready.last_transition_time if ready is not None and ready.status in statuses else None
-    return format_time(changed_at) if changed_at else ""
-
-
 def _now(snapshot: SlotSnapshot) -> datetime:
     return snapshot.now.replace(microsecond=0)
 
 
-# What happens to a manually powered-on machine that no claim requests
+# What keeps a manual power-on, and what overrides it
 
 
 def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
@@ -512,33 +458,6 @@ def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
     # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
     is_released = not snapshot.slot.deleting and claim and (is_released_by_user(claim) or is_kept_off)
     return bool(is_released) or is_kill_switch_on(snapshot) or snapshot.takeover.is_forced
-
-
-def button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
-    """Return when a PowerButton reclaim ends because the machine has had time to reboot, or None if it does not."""
-    record, group, ready = current_record(snapshot, settings), snapshot.group, snapshot.node_ready_condition
-    if record.has_resumed or not snapshot.decision_input().off_confirmed:
-        return None
-    off_since = (record.since if record.is_off else None) or (ready.last_transition_time if ready else None)
-    seconds = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
-    seconds += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
-    return off_since + timedelta(seconds=seconds) if off_since and off_since <= snapshot.now else snapshot.now
-
-
-def button_reclaim_reason(snapshot: SlotSnapshot) -> str:
-    """Return the `spec.reason` of a PowerButton reclaim, which every view of the machine shows."""
-    if snapshot.power_on_record is None or not snapshot.power_on_record.has_resumed:
-        return "the machine was powered on manually"
-    return (
-        "the machine came back from a suspend or network outage, so it stays reclaimed, even while off, until it boots "
-        f"again or you run `homelab-autoscaler return {snapshot.slot.name}`"
-    )
-
-
-def may_window_end_reclaim(snapshot: SlotSnapshot) -> bool:
-    """Return whether a window may end a PowerButton reclaim. During a reboot, its startup would take over the boot."""
-    stage = snapshot.power_on_record.reclaimed_boot_stage if snapshot.power_on_record else None
-    return snapshot.power is PowerState.ON and stage in {None, BootStage.RUNNING}
 
 
 def keep_for(snapshot: SlotSnapshot) -> timedelta | None:
@@ -554,44 +473,3 @@ def detects_wake(snapshot: SlotSnapshot) -> bool:
 
 def _keeps_manual_power_on(snapshot: SlotSnapshot) -> bool:
     return snapshot.is_reclaimable or keep_for(snapshot) is not None
-
-
-def kept_on_until(snapshot: SlotSnapshot, record: PowerOnRecord) -> datetime | None:
-    """Return until when `manualPowerOn.keepFor` keeps the machine on, or None if it does not."""
-    duration = keep_for(snapshot)
-    if duration is None or record.state is not PowerOnState.BY_USER or record.since is None or snapshot.slot.deleting:
-        return None
-    until = record.since + duration
-    return until if snapshot.now < until and record.immediate_restarts < _IMMEDIATE_RESTART_LIMIT else None
-
-
-def powers_on_by_itself(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
-    """Return whether `manualPowerOn.keepFor` is withheld, because the machine keeps returning after its shutdowns."""
-    if record.immediate_restarts < _IMMEDIATE_RESTART_LIMIT or keep_for(snapshot) is None or snapshot.is_reclaimable:
-        return False
-    return not record.is_off or snapshot.is_kubelet_running or _may_still_return(snapshot, record, settings)
-
-
-def failed_claim_name(snapshot: SlotSnapshot, record: PowerOnRecord) -> str:
-    """Return the last claim's name if it failed to start while the machine was powered on manually, otherwise ""."""
-    claim, summary = find_owning_claim(snapshot.claims), snapshot.slot.status.last_claim
-    if claim is not None:
-        name, reason, finished_at = claim.name, claim.status.reason, claim.status.finished_at
-    elif summary is not None:
-        name, reason, finished_at = summary.name, summary.reason, summary.finished_at
-    else:
-        return ""
-    if not record.is_manual or reason not in STARTUP_FAILURES or finished_at is None or snapshot.slot.deleting:
-        return ""
-    return name if record.since is None or finished_at >= record.since else ""
-
-
-def has_outlived_claim(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether the machine stays on for a manual power-on that the released claim need not shut down.
-
-    Such a claim would otherwise wait forever for the machine to be confirmed off.
-    """
-    if snapshot.has_pending_shutdown or snapshot.power_on_record is None or not snapshot.power_on_record.is_manual:
-        return False
-    record = current_record(snapshot, settings)
-    return record.state is PowerOnState.BY_OWNER or kept_on_until(snapshot, record) is not None

@@ -32,7 +32,7 @@ from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
-from homelab_autoscaler.lifecycle import missing_kubelet, power_on
+from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -66,7 +66,9 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         _complete(deps, claim, Reason.ABANDONED, "a user set the abandon annotation, so the machine may still be on")
         return None
     has_running_job = _has_unfinished_job(snapshot, claim)
-    was_off = can_finalize_claim(snapshot.decision_input()) or power_on.has_outlived_claim(snapshot, deps.settings)
+    was_off = can_finalize_claim(snapshot.decision_input()) or manual_power_on.has_outlived_claim(
+        snapshot, deps.settings
+    )
     if not has_running_job and was_off:
         _complete(deps, claim, end_reason(claim))
         return None

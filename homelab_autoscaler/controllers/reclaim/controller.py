@@ -27,7 +27,7 @@ from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition,
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import events, manual_power_on
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim, forget_reclaimed_boot
@@ -199,11 +199,11 @@ class ReclaimReconciler:
         """
         ends_at = None
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
-            ends_at = power_on.button_reclaim_end(snapshot, self._deps.settings)
+            ends_at = manual_power_on.button_reclaim_end(snapshot, self._deps.settings)
             if ends_at is not None and snapshot.now >= ends_at:
                 end_reclaim(self._deps.client, reclaim)
                 return Result()
-            if reclaim.spec.reason != (reason := power_on.button_reclaim_reason(snapshot)):
+            if reclaim.spec.reason != (reason := manual_power_on.button_reclaim_reason(snapshot)):
                 with steps.attempt(Step.RECORD):
                     reclaim = patch_metadata(self._deps.client, reclaim, {}, spec={"reason": reason})
         self._clear_handled_request(snapshot, steps)

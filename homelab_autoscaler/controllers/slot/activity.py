@@ -12,10 +12,10 @@ from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK
 from homelab_autoscaler.lifecycle import activity
+from homelab_autoscaler.lifecycle.boot import has_come_on
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
-from homelab_autoscaler.lifecycle.power_on import has_come_on
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.power.result import Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata

@@ -22,7 +22,7 @@ from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON
 from homelab_autoscaler.controllers.slot.operations import report_lock
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import boot, events, manual_power_on, power_on
 from homelab_autoscaler.lifecycle.guards.base import Alternative
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
@@ -94,7 +94,7 @@ def _with_startup_result(
     if job is None:
         return record
     if not job.finished:
-        was_on = power_on.has_come_on(snapshot, record) and not pods.has_command_begun(job)
+        was_on = boot.has_come_on(snapshot, record) and not pods.has_command_begun(job)
     elif job.succeeded and runs_power_driver(job):
         result = pods.driver_exit(job)
         # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
@@ -182,7 +182,7 @@ def leave_to_owner(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Step
     ctx, claim = TransitionContext(deps, snapshot), snapshot.owning_claim
     can_be_claimed = not (snapshot.slot.deleting or snapshot.keep_off)
     if claim is not None and claim.active:
-        if power_on.has_outlived_claim(snapshot, deps.settings):
+        if manual_power_on.has_outlived_claim(snapshot, deps.settings):
             return CONTINUE  # The claim controller completes the claim first.
     elif can_be_claimed and deps.operator.schedules.is_claim_due(snapshot.schedules, snapshot.now):
         return CONTINUE
@@ -227,7 +227,7 @@ def _needs_new_reclaim(snapshot: SlotSnapshot) -> bool:
 
 
 def _create_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
-    slot, reason = snapshot.slot, power_on.button_reclaim_reason(snapshot)
+    slot, reason = snapshot.slot, manual_power_on.button_reclaim_reason(snapshot)
     spec = NodeReclaimSpec(slot_ref=SlotRef(name=slot.name), reason=reason, source=ReclaimSource.POWER_BUTTON)
     try:
         deps.client.create(NodeReclaim(metadata=ObjectMeta(name=slot.name, namespace=slot.namespace), spec=spec))
@@ -243,11 +243,11 @@ def _create_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Non
 def keep_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Create the expiring claim of `manualPowerOn.keepFor`. Until that is possible, the guard keeps the machine on."""
     ctx, slot = TransitionContext(deps, snapshot), snapshot.slot
-    until = power_on.kept_on_until(snapshot, power_on.current_record(snapshot, deps.settings))
+    until = manual_power_on.kept_on_until(snapshot, power_on.current_record(snapshot, deps.settings))
     if until is None or snapshot.power is PowerState.OFF or is_under_test(slot) or snapshot.keep_off:
         return CONTINUE
     predecessor_uid = ctx.claim.uid if ctx.claim and ctx.claim.active else ""
-    if predecessor_uid and power_on.has_outlived_claim(snapshot, deps.settings):
+    if predecessor_uid and manual_power_on.has_outlived_claim(snapshot, deps.settings):
         return CONTINUE  # The claim controller completes the claim first.
     if not predecessor_uid and not is_next_name_free(slot, snapshot.claims):
         return StepResult(deps.after_requeue_delay(snapshot.now))

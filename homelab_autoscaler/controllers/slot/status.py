@@ -10,7 +10,7 @@ from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_con
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
-from homelab_autoscaler.lifecycle import missing_kubelet, power_on
+from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet
 from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
@@ -150,7 +150,7 @@ def _kubelet_missing(snapshot: SlotSnapshot) -> Condition | None:
 
 def _powers_on_by_itself(deps: ControllerDependencies, snapshot: SlotSnapshot) -> list[Condition]:
     record = snapshot.power_on_record
-    if record is None or not power_on.powers_on_by_itself(snapshot, record, deps.settings):
+    if record is None or not manual_power_on.powers_on_by_itself(snapshot, record, deps.settings):
         return []
     message = (
         "the machine came back on directly after its last shutdowns, so manualPowerOn.keepFor does not apply. Check "

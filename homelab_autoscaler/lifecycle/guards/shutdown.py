@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
-from homelab_autoscaler.lifecycle import activity, events, missing_kubelet, power_on
+from homelab_autoscaler.lifecycle import activity, events, manual_power_on, missing_kubelet, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.intent import IntentInput
@@ -45,7 +45,7 @@ def still_requested(inputs: GuardInput) -> Blocked | None:
 
 def kept_on(inputs: GuardInput) -> Blocked | None:
     """A machine without an owner that was powered on manually stays on for its pool's `manualPowerOn.keepFor`."""
-    until = power_on.kept_on_until(inputs.snapshot, inputs.power_on_record)
+    until = manual_power_on.kept_on_until(inputs.snapshot, inputs.power_on_record)
     if until is None:
         return None
     message = f"the machine was powered on manually, so it stays on until {format_time(until)} (manualPowerOn.keepFor)"
@@ -143,7 +143,7 @@ def _boot_end(inputs: GuardInput, resumed_at: datetime) -> datetime:
 
 def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:
     """A claim that fails to become ready never powers off a machine that the operator did not power on."""
-    claim_name = power_on.failed_claim_name(inputs.snapshot, inputs.power_on_record)
+    claim_name = manual_power_on.failed_claim_name(inputs.snapshot, inputs.power_on_record)
     if not claim_name:
         return None
     name = inputs.snapshot.slot.name

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.lifecycle import activity, events, power_on
+from homelab_autoscaler.lifecycle import activity, boot, events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request
 from homelab_autoscaler.lifecycle.intent import IntentInput
@@ -118,7 +118,7 @@ def lock_slot(ctx: TransitionContext) -> None:
         annotations |= record.to_annotation()
     power_on_record = power_on.current_record(snapshot, ctx.deps.settings)
     if power_on_record.state is not PowerOnState.BY_OWNER:  # No power command follows the drain for an owner.
-        annotations |= PowerOnRecord.changes(ctx.slot, power_on.with_current_boot(power_on_record, snapshot.node))
+        annotations |= PowerOnRecord.changes(ctx.slot, boot.with_current_boot(power_on_record, snapshot.node))
     _acquire_lock(ctx, annotations)
 
 

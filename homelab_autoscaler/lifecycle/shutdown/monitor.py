@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.driver_catalog import reports_state
 from homelab_api.meta import format_duration
-from homelab_autoscaler.lifecycle import activity, events, power_on
+from homelab_autoscaler.lifecycle import activity, boot, events, power_on
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
@@ -191,11 +191,7 @@ def _with_ended_boot(ctx: TransitionContext, record: ShutdownRecord, renewed_at:
     if not (is_confirmed or repeats_until_off) or snapshot.power_on_record is None:
         return record
     node = get_or_none(ctx.deps.client, CoreNode, snapshot.node_name, namespace=None)
-    if (
-        node is None
-        or node.status_unknown
-        or power_on.has_come_on(replace(snapshot, node=node), snapshot.power_on_record)
-    ):
+    if node is None or node.status_unknown or boot.has_come_on(replace(snapshot, node=node), snapshot.power_on_record):
         return record
     return record.with_power_off(node, renewed_at if is_confirmed else "")
 

@@ -20,7 +20,7 @@ from homelab_api.v2alpha1 import NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.lifecycle.power_on import kept_on_until
+from homelab_autoscaler.lifecycle.manual_power_on import kept_on_until
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart

@@ -30,8 +30,8 @@ from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKin
 from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
 from homelab_autoscaler.claim.sources import SCHEDULE
 from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, Release
+from homelab_autoscaler.lifecycle.manual_power_on import may_window_end_reclaim
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
-from homelab_autoscaler.lifecycle.power_on import may_window_end_reclaim
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.status.ready_condition import is_in_intended_state
 from homelab_autoscaler.reclaim.auto_return import (

@@ -30,7 +30,7 @@ SHUTDOWN_HOOK = "/usr/lib/systemd/system-shutdown/e2e"
 KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 RESET_GUEST = f"""
 rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /run/wake-on /var/lib/e2e-volume {SHUTDOWN_HOOK}
-rm -rf /home/homelab-check/.ssh /etc/sudoers.d/homelab-check /var/lib/systemd/linger/alice
+rm -rf /home/homelab-check/.ssh /etc/sudoers.d/homelab-check /var/lib/systemd/linger/alice /etc/homelab-autoscaler
 rm -f /etc/systemd/system/*.wants/kubelet-after-sleep* /etc/systemd/system/*.wants/wake-on-lan*
 systemctl stop 'e2e-rsync*'
 pkill -KILL --full '^(/usr/bin/sleep|sleep|/var/tmp/e2e-game) 1d' || true
@@ -357,7 +357,7 @@ def test_activity_check_keeps_the_machine_on_until_use_ends_or_is_overridden(
 @pytest.mark.vm
 def test_activity_check_runs_again_before_a_shutdown_script(init, pool, installation, cluster, guest):
     init(*POWER_OFF)
-    script = pool.slot_body(guest)["spec"]["shutdownPodSpec"] | {"timeoutSeconds": 300}
+    script = pool.script(guest, "off") | {"timeoutSeconds": 300}
     pool.change(guest, shutdownPodSpec=script, power={"shutdown": None})
     guest.run(ADD_LATE_USE)
     installation.command("unclaim", guest.name)

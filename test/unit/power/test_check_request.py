@@ -9,8 +9,10 @@ from homelab_autoscaler.lifecycle.jobs.command import (
     build_power_command,
     check_request,
     configure_driver_container,
+    with_activity_check,
 )
-from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
+from homelab_autoscaler.power.request import ENV_REQUEST, PowerAction, PowerRequest
 
 CHECK = {"ssh": {"secretName": "check"}}
 
@@ -39,6 +41,17 @@ def test_check_of_a_slot_with_scripts_gets_the_nodes_and_keys_of_the_shutdown():
     command = build_activity_check_command(slot, check_request(slot), "operator")
     assert (command.pod.image, command.pod.node_selector) == ("operator", {"lan": "office"})
     assert is_optional_by_secret(command.request) == {"check": True, "off": True}
+
+
+def test_script_follows_the_check_and_cannot_read_its_key():
+    slot = slot_with({"ssh": CHECK["ssh"] | {"command": "echo $(JOB_NAME) $$"}}, shutdownPodSpec={"image": "script"})
+    command = with_activity_check(build_power_command(slot, PowerAction.OFF, ""), check_request(slot), "operator")
+    pod = build_job("job", "shutdown", slot, None, command, JobOptions())["spec"]["template"]["spec"]
+    (check,), (script,) = pod["initContainers"], pod["containers"]
+    assert (len(check["volumeMounts"]), script["volumeMounts"]) == (1, [])
+    request = next(entry["value"] for entry in check["env"] if entry["name"] == ENV_REQUEST)
+    assert "$" not in request, "the kubelet would expand it"
+    assert PowerRequest.from_json(request).check == check_request(slot)
 
 
 def test_check_with_an_unknown_method_makes_the_slot_unsupported():

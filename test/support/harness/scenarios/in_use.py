@@ -29,9 +29,9 @@ def use_begins_before_the_command(pool: VirtualPool, machine: str) -> None:
 
 
 def use_delays_shutdown_script(pool: VirtualPool, machine: str) -> None:
-    """A user deletes the claim of a machine in use, so its node is drained and only the script waits."""
+    """A user deletes the claim of a machine, and only the check in the script's pod finds it in use."""
     pool.delete_claim(pool.claims()[0], "DeletedByHand")
-    use_delays_idle_release(pool, machine)
+    use_begins_before_the_command(pool, machine)
 
 
 _scenario = partial(Scenario, before=boot, group={"wakeOnDemand": {"idleTimeout": "1m"}}, virtual_only=True)
