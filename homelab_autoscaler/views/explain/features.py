@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import GroupCondition
+from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.models import Deadline
@@ -47,7 +48,8 @@ def describe_requesters(group: Group | None) -> str:
 
 def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None) -> Iterator[str]:
     """Yield further sentences about what happens next."""
-    if (idle := idle_report(snapshot.owning_claim, snapshot.group)) and idle.kept_on_by:
+    idle = idle_report(snapshot.owning_claim, snapshot.group)
+    if idle and idle.kept_on_by and activity.reported_wait(snapshot.slot) is None:
         yield sentence(idle.kept_on_by)
     if record := ShedClaim.read(snapshot.slot):
         unless = ", unless it has expired by then" if record.expires_at else ""

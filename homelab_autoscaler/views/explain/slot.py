@@ -352,7 +352,8 @@ def _actions(
         return
     yield from _claim_actions(snapshot, status, commands, closed_schedule)
     if activity.reported_wait(slot):
-        yield commands.suggest("Power it off anyway, which can lose unsaved work", "unclaim", slot.name, "--force")
+        # With `suggest`, the web UI would replace this with its release button, which does not force.
+        yield Action("Power it off anyway, which can lose unsaved work", commands.own("unclaim", slot.name, "--force"))
     if snapshot.is_reclaimable:
         yield commands.suggest("Take the machine out of the cluster for its owner", "reclaim", slot.name)
 

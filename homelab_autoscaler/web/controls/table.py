@@ -15,11 +15,13 @@ from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_t
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, describe_requester, source_of
 from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.views.slot_summary import power_off_caveat
 from homelab_autoscaler.web.controls.bodies import (
     ActionBody,
     ClaimBody,
@@ -33,6 +35,7 @@ from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, S
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.actions.base import Actor, Outcome
     from homelab_autoscaler.web.auth import User
 
@@ -115,7 +118,6 @@ class Control(Generic[S, B]):
         return all(user.may(action, target.obj) for action in actions)
 
 
-_DRAINED: Final = "The machine is drained, which respects PodDisruptionBudgets, and then powered off."
 _RECLAIMED: Final = (
     "The machine leaves the cluster immediately and the operator does not power it on or off until it is returned. "
     "Its pods are deleted with a grace period of one second, ignoring PodDisruptionBudgets."
@@ -124,6 +126,11 @@ _ENDS_WITH_WINDOW: Final = " The claim ends earlier if the window of the machine
 _RETURNED: Final = "The machine can be used by the cluster again."
 _NOT_RECLAIMED: Final = NotOffered("is not reclaimed")
 _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
+
+
+def _describe_shutdown(slot: Node | None) -> str:
+    caveat = power_off_caveat(slot) if slot else ""
+    return f"The machine is drained, which respects PodDisruptionBudgets, and then powered off{caveat}."
 
 
 def _claim_obstacle(machine: MachineTarget) -> str:
@@ -173,7 +180,7 @@ def _claim(actor: Actor, _: User, machine: MachineTarget, body: ClaimBody) -> Ou
 def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
     slot, claim = machine.obj, machine.claim
     if claim is not None:
-        effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, ends. {_DRAINED}"
+        effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, ends. {_describe_shutdown(slot)}"
         effect += " It stays on if its schedule, wake on demand or Cluster Autoscaler needs it."
         return Offer(
             "Power off (release)",
@@ -192,9 +199,9 @@ def _offer_keep_off(machine: MachineTarget) -> Offer | NotOffered:
         return NotOffered("is being deleted")
     label = "Change the keep-off" if machine.keep_off else "Keep off"
     effect = "No pod, schedule or other source can power the machine on until the keep-off ends."
-    if machine.claim is None:
+    if machine.claim is None and activity.reported_wait(machine.obj) is None:
         return Offer(label, effect)
-    return Offer(label, f"{_DRAINED} {effect}", lambda actor: pods_to_evict(actor, machine.obj))
+    return Offer(label, f"{_describe_shutdown(machine.obj)} {effect}", lambda actor: pods_to_evict(actor, machine.obj))
 
 
 def _keep_off(actor: Actor, _: User, machine: MachineTarget, body: KeepOffBody) -> Outcome:
@@ -292,7 +299,7 @@ def _offer_skip(schedule: ScheduleTarget) -> Offer | NotOffered:
 
 def _offer_closing(schedule: ScheduleTarget, label: str, effect: str) -> Offer:
     unless = " It stays on if a pod or a claim needs it." if schedule.obj.spec.allows_claims_outside_windows else ""
-    return Offer(label, f"{effect} {_DRAINED}{unless}", _scheduled_pods(schedule))
+    return Offer(label, f"{effect} {_describe_shutdown(schedule.slot)}{unless}", _scheduled_pods(schedule))
 
 
 def _offer_follow(schedule: ScheduleTarget) -> Offer | NotOffered:
