@@ -9,10 +9,12 @@ from functools import partial
 import aiohttp
 import pytest
 from devices.home_assistant import HomeAssistantProcess
+from harness.activity import replace_answer, start_with_activity_check
 from home_assistant_bridge import PASSWORDS, Observer
 
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.home_assistant.discovery import Topics
+from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
@@ -164,6 +166,20 @@ def test_running_sensor_is_on_while_a_machine_is_on_for_a_pod(lab, home, start_b
     home.turn("on", f"switch.{machine}_keep_off")
     until_states(lab, home, {running: "off"})
     assert (lab.commands, home.complaints()) == (["on", "off"], [])
+
+
+def test_reason_sensor_shows_use_and_the_start_of_a_long_check_failure(lab, home, start_bridge):
+    reason = f"sensor.{lab.machine.replace('-', '_')}_reason"
+    start_with_activity_check(lab)
+    start_bridge()
+    lab.pool.delete_claim(lab.claim_and_wait_until_ready())
+    replace_answer(lab, Activity.IN_USE, "root is running rsync")
+    until_states(lab, home, {reason: "in use: root is running rsync"})
+    problem = 'cannot read "/home/zoë". ' * 36
+    replace_answer(lab, Activity.UNKNOWN, problem)
+    message = f"Waiting: it may be in use, because its activity check failed: {problem}"
+    until_states(lab, home, {reason: f"{message[:254]}…"})
+    assert home.complaints() == []
 
 
 def announce_plain_switches(client, lab):
