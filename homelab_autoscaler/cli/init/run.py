@@ -20,9 +20,6 @@ from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_api.v2alpha1.demand import WakeFor
 from homelab_api.v2alpha1.power import ActivityCheck, Sleep
 from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
-from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.manual_request import carries_request
-from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.init.activity_check import define_check, prepare_check
 from homelab_autoscaler.cli.init.answers import contradicts
@@ -36,13 +33,14 @@ from homelab_autoscaler.cli.init.autoscaling import (
 from homelab_autoscaler.cli.init.discovery import lookup_slot
 from homelab_autoscaler.cli.init.preview import preview_pods
 from homelab_autoscaler.cli.init.settings import DeviceForm
+from homelab_autoscaler.cli.init.verification import (
+    check_access,
+    offer_power_tests,
+    print_remaining_tests,
+    print_test_commands,
+)
 from homelab_autoscaler.cli.init.watts import ask_watts
-from homelab_autoscaler.cli.power_probe import probe_devices
-from homelab_autoscaler.cli.power_test import PowerCycleRunner
-from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.yaml_files import add_to_spec, as_yaml, read_documents
-from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.install import machine_setup
 from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name
 from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, PowerMethod, suggested_methods
@@ -50,8 +48,7 @@ from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
-from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
-from homelab_autoscaler.slot.probe_record import ProbeOutcome
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
@@ -164,7 +161,7 @@ class Init:
                 "Warning: Slots that you apply from Git or with kubectl do not wait for a power test. Their machines "
                 "can be powered off before you know that they wake. Test each one right after you apply it:"
             )
-            self._print_test_commands(unapplied)
+            print_test_commands(self._session, unapplied)
             return
         # Without a terminal, the user has had no chance to run the setup commands.
         changed = [slot for slot in slots if slot.name not in self._applied or slot.name in self._added_checks]
@@ -175,10 +172,10 @@ class Init:
             self._terminal.print("\nAfter the steps above, you can check access without powering anything off:")
             self._terminal.print(f"  {self._installation.command('power', 'status', *untested)}")
         try:
-            self._test_access(prepared, again)
-            self._offer_power_tests(prepared)
+            check_access(self._session, prepared, self._options.file, again)
+            offer_power_tests(self._session, prepared)
         finally:
-            self._print_remaining_tests(slots)
+            print_remaining_tests(self._session, slots)
 
     def _read_file(self) -> list[JsonObject]:
         """Return the Groups and slots that the output file already has for the pools' namespace."""
@@ -510,61 +507,6 @@ class Init:
                     )
                 clock.sleep(_POLL_INTERVAL)
             self._terminal.print(f"Added {slot.name} to pool {slot.group}.")
-
-    def _test_access(self, slots: Sequence[Node], again: str) -> None:
-        """Log in to each machine's devices from the cluster. Raise CommandError if that fails."""
-        installation, terminal = self._installation, self._terminal
-        while slots:
-            terminal.print("\nTesting access from the cluster. This does not power anything off.")
-            results = probe_devices(installation.client, installation.clock, slots, installation.timeout)
-            for name, result in results.items():
-                terminal.print(f"{CHECK_OUTCOMES[result.outcome].upper()}  {name}: {as_invoked(result.message)}")
-            slots = [slot for slot in slots if results[slot.name].outcome is ProbeOutcome.FAILED]
-            if slots and not terminal.confirm("Test again?", default=True):
-                raise CommandError(
-                    f"the access test failed for {', '.join(slot.name for slot in slots)}. The pool stays active. "
-                    f"To correct a setting, edit {self._options.file} and apply it with kubectl. To enter other "
-                    f"credentials, delete their Secret in namespace {installation.namespace}. Then run:\n  {again}"
-                )
-
-    def _offer_power_tests(self, slots: Sequence[Node]) -> None:
-        """Test each machine for which the user agrees. Raise CommandError afterwards if a test did not pass."""
-        client, clock, terminal = self._installation.client, self._installation.clock, self._terminal
-        failed = []
-        for slot in slots:
-            question = (
-                f"\nA power test drains {slot.name}, and powers it off and on. Make sure that you can reach its power "
-                f"button.\nTest {slot.name} now?"
-            )
-            if has_passed_test(slot) or not terminal.confirm(question, default=False):
-                continue
-            try:
-                runner = PowerCycleRunner(client, clock, read_settings(flag_values={}), slot, terminal.print)
-                runner.run(confirmed=True, confirm=lambda text: terminal.confirm(text, default=False))
-            except CommandError as error:
-                terminal.print(f"FAIL  {slot.name}: {as_invoked(str(error))}")
-                failed.append(slot.name)
-        if failed:
-            raise CommandError(f"the power test did not pass for {', '.join(failed)}. The pool stays active.")
-
-    def _print_remaining_tests(self, slots: Sequence[Node]) -> None:
-        client, namespace = self._installation.client, self._installation.namespace
-        current = (client.get(Node, slot.name, namespace) for slot in slots)
-        for slot in (slot for slot in current if not has_passed_test(slot)):
-            test, claims = PowerTest.read(slot), list_claims_for_slots(client, namespace, {slot.name})
-            requests = [claim for claim in claims if claim.wants_machine or carries_request(slot, claim)]
-            if any(map(awaits_power_test, requests)):
-                state = f"The operator keeps {slot.name} on until its power test passes"
-            elif test and test.untested:
-                state = f"The operator completes the power cycle of {slot.name}, then keeps it on until a test passes"
-            else:
-                state = f"Warning: {slot.name} has not passed a power test, and the operator does not wait for one"
-            self._terminal.print(f"\n{state}. While you can reach its power button, run:")
-            self._print_test_commands([slot])
-
-    def _print_test_commands(self, slots: Sequence[Node]) -> None:
-        for slot in slots:
-            self._terminal.print(f"  {self._installation.command('power', 'test', slot.name, '--yes')}")
 
 
 def _steps(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:
