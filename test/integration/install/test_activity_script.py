@@ -213,7 +213,16 @@ def test_sftp_session_counts_only_with_recent_traffic_or_an_open_file(machine):
     assert answer_five_minutes_later() == "in use: alice is running sftp"
 
 
-@pytest.mark.parametrize("job", ["sleep 1d", "cd /; nohup sleep 1d", "setsid sleep 1d", "sh -c 'sleep 1d; true'"])
+@pytest.mark.parametrize(
+    "job",
+    [
+        "sleep 1d",
+        "cd /; nohup sleep 1d",
+        "setsid sleep 1d",
+        "sh -c 'sleep 1d; true'",
+        "sudo -u alice setsid -f sleep 1d",
+    ],
+)
 def test_background_job_counts_after_its_connection_has_closed(machine, job):
     machine.run(f'ssh -n alice@host "{job} >/dev/null 2>&1 &"')
     machine.expect("in use: alice is running sleep", "--ignore-logins")
@@ -248,6 +257,25 @@ def test_job_with_a_cleared_environment_counts_if_a_text_login_started_it(machin
     start_logind(machine, Scope="session-2.scope", **session)
     machine.replace_proc(machine.start_named("job"), "cgroup", f"0::/user.slice/user-1000.slice/{unit}")
     assert machine.answer() == ("in use: root is running job" if counts else "idle")
+
+
+@pytest.mark.parametrize("cgroup", ["qemu.slice/100.scope", "user.slice/user-1000.slice/user@1000.service/a.service"])
+def test_service_that_inherits_the_environment_of_a_login_is_idle(machine, cgroup):
+    pid = machine.start("SSH_CONNECTION=peer sleep 1d")
+    machine.expect("in use: root is running sleep")
+    machine.replace_proc(pid, "cgroup", f"0::/{cgroup}")
+    assert machine.answer() == "idle"
+
+
+def test_ignored_program_does_not_hide_the_programs_that_it_starts(machine):
+    machine.write("/tmp/server-with-a-long-name", "#!/bin/sh\nread line </run/keyboard; sleep 1d")
+    machine.start("ssh -n alice@host ./server-with-a-long-name")
+    machine.run("sleep 1d | sftp alice@host >/dev/null 2>&1 &")
+    machine.expect("in use: alice is running server-with-a-l; alice is running sftp")
+    machine.write(CONFIG, "ignore-program server-with-a-long-name\nignore-program sftp\nignore-program sleeper")
+    assert machine.answer() == "idle"
+    machine.type("")
+    machine.expect("in use: alice is running sleep")
 
 
 def test_command_counts_under_tailscale_ssh(machine):
