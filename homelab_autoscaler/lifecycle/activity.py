@@ -72,7 +72,10 @@ def find_shutdown_wait(snapshot: SlotSnapshot, max_age: timedelta = MAX_ANSWER_A
 
 
 def find_job_wait(snapshot: SlotSnapshot, job: Job) -> Condition | None:
-    """Like `find_shutdown_wait`, for a Job that asks the machine itself, unless it was created for an override."""
+    """Like `find_shutdown_wait`, but accept an old answer, because the Job asks again.
+
+    A Job that was created during an override does not ask, so it must stop when the override ends.
+    """
     request = power_request_of(job)
     has_check = has_check_container(job) or (request is not None and request.check is not None)
     if not job.suspended and not has_check and current_check(snapshot) is not None:

@@ -258,7 +258,9 @@ def retry_backoff(inputs: GuardInput) -> Blocked | None:
 def _retry_delay(snapshot: SlotSnapshot, settings: Settings) -> float:
     record = snapshot.shutdown_record
     if snapshot.overrides_use:
-        is_override_new = any(_respects_use(job) for job in snapshot.jobs if job.name == record.job_name)
+        is_override_new = any(
+            _was_created_without_override(job) for job in snapshot.jobs if job.name == record.job_name
+        )
         return 0 if is_override_new else settings.power_off_wait
     if not record.inhibited:
         return settings.power_off_wait
@@ -266,7 +268,7 @@ def _retry_delay(snapshot: SlotSnapshot, settings: Settings) -> float:
     return 0 if snapshot.takeover.was_checked_since_refusal else _INHIBITOR_RETRY_SECONDS
 
 
-def _respects_use(job: Job) -> bool:
+def _was_created_without_override(job: Job) -> bool:
     request = power_request_of(job)
     return has_check_container(job) if request is None else not request.overrides_use
 

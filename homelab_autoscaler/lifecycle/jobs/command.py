@@ -54,6 +54,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1.pod import ContainerSpec
 
 PROBE_TIMEOUT_SECONDS: Final = 120
+CHECK_CONTAINER_SECONDS: Final = 90
+"""The time for a check before a user's container. It is added to the Job's timeout."""
 _DRIVER_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "128Mi"}, "limits": {"memory": "128Mi"}}
 
 
@@ -184,7 +186,7 @@ def with_activity_check(command: PowerCommand, check: CheckRequest, image: str) 
     """Return a shutdown in which the check precedes each driver command and the user's container."""
     if command.request is None or command.before is not None:
         pod = MinimalPodSpec(image=image, command=list(COMMAND), resources=_DRIVER_RESOURCES)
-        request = PowerRequest(PowerAction.OFF, (), PROBE_TIMEOUT_SECONDS, check=check)
+        request = PowerRequest(PowerAction.OFF, (), CHECK_CONTAINER_SECONDS, check=check)
         command = replace(command, check=PowerCommand(pod, request))
     return replace(command, request=replace(command.request, check=check)) if command.request else command
 

@@ -151,7 +151,7 @@ class JobPodInspector:
         return _mask_pod_name(last.message.removeprefix(_FAILED_CREATE_PREFIX), job.name)
 
     def has_started_or_may_start(self, job: Job, now: datetime) -> bool:
-        """Return whether a container of the unsuspended Job has started or still has time to start."""
+        """Return whether the unsuspended Job's script or driver has started or still has time to start."""
         return now < job_timeout_start(job, now) + self.pod_timeout or any(map(_has_started, self._list_pods(job)))
 
     def is_waiting_after_check(self, job: Job) -> bool:
@@ -351,7 +351,9 @@ def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
     unfinished = [entry for entry in pod.status.init_container_statuses if not entry.terminated]
     waiting_reasons = [entry.waiting_reason for entry in unfinished[:1] or pod.status.container_statuses]
     stuck = bool(waiting_reasons) and all(reason and reason not in STARTING_REASONS for reason in waiting_reasons)
-    return stuck or not pod.spec.node_name or deletion_time - created >= pod_timeout
+    check = _container_status(pod, CHECK_CONTAINER)  # A slow check makes a pod old, although it is not stuck.
+    is_overdue = deletion_time - created >= pod_timeout and not (check and check.ever_started)
+    return stuck or not pod.spec.node_name or is_overdue
 
 
 def _has_node_restarted(pod: Pod) -> bool:
@@ -427,9 +429,8 @@ def describe_exit(pod: Pod, container: ContainerStatus) -> tuple[int, str]:
     """Return a container's exit code and its termination message as text for users, or (0, "") until it exits."""
     code, message = container.terminated or (0, "")
     is_driver = container.name == CONTAINER and names.ANNOTATION_POWER_REQUEST in pod.metadata.annotations
-    return code, PowerResult.parse(message).describe(
-        code
-    ) if is_driver or container.name == CHECK_CONTAINER else message
+    has_result = is_driver or container.name == CHECK_CONTAINER
+    return code, PowerResult.parse(message).describe(code) if has_result else message
 
 
 def _explain_exit(pod: Pod, container: ContainerStatus, message: str) -> str:
@@ -508,7 +509,7 @@ class DriverExit:
 
 
 def read_driver_exit(job: Job, pod: Pod) -> DriverExit | None:
-    """Return how the pod's power driver, or an activity check that stopped the pod, exited. None if it has not.
+    """Return the exit of a failed activity check, or else of the power driver. None while neither has exited.
 
     The result is also None for a user script, whose exit code and termination message are never interpreted.
     """

@@ -15,7 +15,7 @@ from homelab_api import names
 from homelab_api.schema import DNS_SUBDOMAIN_PATTERN
 from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_autoscaler.claim.names import job_name, label_value, slot_labels
-from homelab_autoscaler.lifecycle.jobs.command import configure_driver_container, lan_affinity
+from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, configure_driver_container, lan_affinity
 from homelab_autoscaler.power.request import CHECK_CONTAINER, CONTAINER
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID
 from homelab_autoscaler.slot.pod_policy import TOKEN_DIRECTORY, token_not_mounted_reason
@@ -123,7 +123,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
         "spec": {
             "suspend": job_type not in {names.JOB_TYPE_PROBE, names.JOB_TYPE_ACTIVITY},
             "backoffLimit": 0,
-            "activeDeadlineSeconds": pod.timeout_seconds,
+            "activeDeadlineSeconds": pod.timeout_seconds + (CHECK_CONTAINER_SECONDS if command.check else 0),
             "ttlSecondsAfterFinished": pod.job_ttl,
             "template": {
                 "metadata": {"labels": labels, "annotations": annotations},

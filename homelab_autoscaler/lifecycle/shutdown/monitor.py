@@ -15,8 +15,8 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.driver_catalog import reports_state
 from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import activity, boot, events, power_on
-from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
-from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
+from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start, was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
@@ -101,7 +101,8 @@ def check_missing_job(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEn
 def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> OperationEnd | datetime:
     """Renew the lock and return the unfinished Job's deadline. After the deadline, delete the Job as timed out."""
     deps.locks.renew(snapshot.slot, LockKind.SCALE_DOWN)
-    timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.shutdown_timeout))
+    seconds = snapshot.slot.spec.shutdown_timeout + (CHECK_CONTAINER_SECONDS if has_check_container(job) else 0)
+    timeout = timedelta(seconds=deps.settings.effective_job_timeout(seconds))
     started_at = job_timeout_start(job, snapshot.now)
     # The Job controller normally enforces the timeout. Give it one more poll interval to do so.
     deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)

@@ -482,6 +482,15 @@ def test_hung_machine_that_was_not_in_use_is_powered_off(cluster, slot):
 
 
 @pytest.mark.exhaustive
+def test_slow_check_does_not_use_up_the_timeout_of_a_script(cluster, monkeypatch):
+    monkeypatch.setattr("virtual.drivers.CHECK_SECONDS", 40)
+    boot(cluster, SCRIPTS)
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"shutdownPodSpec": {"timeoutSeconds": 10}}}))
+    disconnect(cluster)
+    wait_until_off(cluster, within=250)
+
+
+@pytest.mark.exhaustive
 def test_machine_without_a_kubelet_stays_on_only_while_it_reports_use(cluster, use):
     boot(cluster)
     use.program = RSYNC
