@@ -115,7 +115,8 @@ def _follow_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) 
         _, check_at = deps.pods.check_start_problem(job, snapshot.now)  # Remembers why its pod cannot start.
         return check_at or deps.after_retry_interval(snapshot.now)
     owner = job.metadata.controller_owner()
-    if job.uid != snapshot.activity.job_uid and owner is not None and owner.uid == snapshot.slot.uid:
+    is_awaited = snapshot.activity.due_since is not None  # A check can outlast the shutdown, and report its command.
+    if is_awaited and job.uid != snapshot.activity.job_uid and owner is not None and owner.uid == snapshot.slot.uid:
         driver_exit = deps.pods.driver_exit(job)
         result = driver_exit.result if driver_exit else PowerResult()
         if result.activity is None:

@@ -271,7 +271,7 @@ def configure_driver_container(
     """Add the environment variables and Secret mounts that the power drivers need to the container.
 
     The request is passed as a pod annotation through the downward API. In a plain variable, Kubernetes would expand
-    dollar signs and so alter commands. Secrets are always mounted as files.
+    dollar signs and so alter commands. The check container's request has them escaped. Secrets are mounted as files.
 
     Args:
         container: The driver's container, modified in place. It has no volume mounts yet.

@@ -25,6 +25,7 @@ from homelab_autoscaler.doctor import devices
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.machine import group_by_slot
@@ -267,6 +268,18 @@ def test_use_that_begins_during_an_image_pull_stops_the_users_container(cluster,
     cluster.run(30)
     assert shutdown_count(cluster) == 0
     run_pod(cluster)
+
+
+@pytest.mark.exhaustive
+def test_answer_that_arrives_after_the_shutdown_is_discarded(cluster, use):
+    cluster.set_power_script("off", "m", image_missing=True)
+    unclaim(cluster, SCRIPTS)
+    cluster.until("the check is repeated", lambda: check_count(cluster) == 2, within=30, step=0.1)
+    cluster.set_power_script("off", "m", commands_sent=0)  # Its command takes effect only after the test.
+    cluster.until("the script runs", lambda: shutdown_count(cluster), within=10, step=0.1)
+    use.program = "root is running poweroff"
+    cluster.run(20)
+    assert not ActivityRecord.read(cluster.slot()).recently_used
 
 
 def force(cluster):
