@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import TYPE_CHECKING, ClassVar
 
 from pydantic import Field
@@ -10,7 +11,6 @@ from homelab_api.meta import ALL_FIELDS, KubeModel, KubeObject, ResourceInfo, Ti
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from datetime import datetime
 
 
 class PersistentVolumeClaimSource(KubeModel):
@@ -80,6 +80,13 @@ class ContainerStatus(KubeModel):
         code = entry.get("exitCode")
         exit_code = code if isinstance(code, int) else -1
         return exit_code, str(entry.get("message") or "")
+
+    @property
+    def succeeded_at(self) -> datetime | None:
+        """When the container exited with code 0, by its Node's clock, or None."""
+        entry = self.state.get("terminated") or {}
+        at = entry.get("finishedAt")
+        return datetime.fromisoformat(at) if isinstance(at, str) and entry.get("exitCode") == 0 else None
 
     @property
     def termination_reason(self) -> str:

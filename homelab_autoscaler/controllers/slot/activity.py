@@ -130,7 +130,9 @@ def _follow_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) 
 def _is_script_starting(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Return whether the user's container is still starting after its check, for example during an image pull."""
     job = snapshot.unrecorded_shutdown_job
-    return job is not None and not job.finished and has_check_container(job) and deps.pods.is_waiting_after_check(job)
+    if job is None or job.finished or not has_check_container(job):
+        return False
+    return deps.pods.is_waiting_after_check(job, snapshot.now)
 
 
 def _is_power_off_due(snapshot: SlotSnapshot) -> bool:

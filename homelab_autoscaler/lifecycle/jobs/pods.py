@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _MAX_TRACKED_JOBS: Final = 256
+_USUAL_CONTAINER_START: Final = timedelta(seconds=3)
 _FAILED_CREATE_PREFIX: Final = "Error creating: "
 _KILLED_CODES: Final = frozenset({137, 143})  # SIGKILL and SIGTERM
 
@@ -154,10 +155,11 @@ class JobPodInspector:
         """Return whether the unsuspended Job's script or driver has started or still has time to start."""
         return now < job_timeout_start(job, now) + self.pod_timeout or any(map(_has_started, self._list_pods(job)))
 
-    def is_waiting_after_check(self, job: Job) -> bool:
-        """Return whether the Job's activity check has succeeded, and the next container has not started yet."""
+    def is_waiting_after_check(self, job: Job, now: datetime) -> bool:
+        """Return whether the Job's activity check has succeeded, and the next container is slow to start."""
         checks = (_container_status(pod, CHECK_CONTAINER) for pod in self._list_pods(job) if not _has_started(pod))
-        return any(check and check.terminated and not check.terminated[0] for check in checks)
+        ends = (check.succeeded_at for check in checks if check)
+        return any(at and abs(now - at) >= _USUAL_CONTAINER_START for at in ends)
 
     def has_command_begun(self, job: Job) -> bool:
         """Return whether the container that sends the power command has started, ignoring `before`."""
