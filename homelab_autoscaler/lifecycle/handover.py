@@ -19,11 +19,13 @@ from homelab_api.v2alpha1 import PowerState, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open_ended
-from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, RESUMED_ADOPTION, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.takeover import Stage, Taker
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
+from homelab_autoscaler.lifecycle.manual_power_on import failed_claim_name
 from homelab_autoscaler.lifecycle.shed_claims import record_for, request_for, restore_request
 from homelab_autoscaler.lifecycle.standing_request import resume_request
+from homelab_autoscaler.slot.power_on_record import PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
@@ -80,7 +82,18 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     intents = inputs.intents(slot_controller_only=slot_controller_only)
     may_hand_over = not slot_controller_only and (snapshot.owning_claim is not None or snapshot.may_be_running)
     requests = (intent.request or (intent.successor if may_hand_over else None) for intent in intents)
-    return next(filter(None, requests), None) or _cancel_request(snapshot)
+    return next(filter(None, requests), None) or _cancel_request(snapshot) or _late_boot_request(snapshot)
+
+
+def _late_boot_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
+    """Adopt a manually powered-on machine that came up after its claim failed, so that its idle timeout applies."""
+    claim, group, record = snapshot.owning_claim, snapshot.group, snapshot.power_on_record
+    if claim is None or group is None or group.uses_cluster_autoscaler or record is None:
+        return None
+    is_left_running = record.state is PowerOnState.BY_USER and failed_claim_name(snapshot, record)
+    if not (is_left_running and snapshot.is_node_usable and _came_up_after(snapshot, claim)):
+        return None
+    return ClaimRequest(ADOPTION, requested_by=RESUMED_ADOPTION)
 
 
 def _cancel_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
@@ -150,9 +163,10 @@ def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has
 
 def _is_failed_boot(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the finished claim's machine never came up properly. A power cycle is the retry for that."""
-    if claim.status.ready_at is not None:
-        return False
+    return claim.status.ready_at is None and not _came_up_after(snapshot, claim) and not snapshot.is_node_usable
+
+
+def _came_up_after(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     ready, failed_at = snapshot.node_ready_condition, claim.status.finished_at
     changed_at = ready.last_transition_time if ready else None
-    came_up_since = changed_at is not None and failed_at is not None and changed_at > failed_at
-    return not came_up_since and not snapshot.is_node_usable
+    return changed_at is not None and failed_at is not None and changed_at > failed_at

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.faults
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [97, 132, 178])
+@pytest.mark.parametrize("seed", [97, 132, 178, 201])
 def test_household_keeps_every_rule(seed):
     result = run_household(seed)
     assert not result.violations, result.timeline

@@ -414,6 +414,23 @@ def test_machine_in_use_without_a_kubelet_can_be_woken_soon_after_its_user_shuts
 
 
 @pytest.mark.exhaustive
+@pytest.mark.parametrize("has_pod", [False, True])
+def test_adopted_machine_whose_reboot_outlasts_a_wake_is_powered_off_when_idle(cluster, has_pod):
+    power_button(cluster, adoptRunningMachines=True, wakeOnDemand={"idleTimeout": "5m"})
+    cluster.run(20)
+    cluster.set_behaviour("m", boot_seconds=1200)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    cluster.run(50)
+    create_pending_pod(cluster.client, "work")
+    cluster.run(1100)
+    assert cluster.condition(cluster.slot(), "NeedsHuman").reason == "LeftRunning"
+    cluster.run(500 if has_pod else 0)
+    assert shutdown_count(cluster) == 0
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    wait_until_off(cluster, within=450)
+
+
+@pytest.mark.exhaustive
 def test_machine_in_use_does_not_block_the_next_maintenance_wake(cluster, use):
     use.program = RSYNC
     add_machine(cluster, maintenance={"afterOff": "3m", "duration": "1m"})
