@@ -206,6 +206,7 @@ def power_button_reclaim(cluster: VirtualCluster, deny: Callable[[], None]) -> N
     cluster.run(60)
     deny()
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.run(600)  # The reclaim ends only after the machine has had time to reboot.
 
 
 def schedule_window(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
