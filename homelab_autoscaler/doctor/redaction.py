@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.jobs.pods import redact_command_line
+from homelab_autoscaler.lifecycle.jobs.pod_problems import redact_command_line
 from homelab_autoscaler.power.redaction import REDACTED
 from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
 from homelab_autoscaler.settings import ENV_PREFIX, Settings

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import Pod
-from homelab_autoscaler.lifecycle.jobs.pods import problem_from_status
+from homelab_autoscaler.lifecycle.jobs.pod_problems import problem_from_status
 from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.sources import SOURCES
-from homelab_autoscaler.lifecycle.jobs.pods import describe_exit, redact_command_line
+from homelab_autoscaler.lifecycle.jobs.pod_problems import describe_exit, redact_command_line
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name

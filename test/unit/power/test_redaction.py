@@ -42,6 +42,7 @@ REPLIES = {
     },
     "VM k8s-1 isn't 'PowerIsOn' (0xd5)": "VM k8s-1 isn\u2019t `PowerIsOn' (0xd5)",
     "Entity switch.rack_1 not found": {"message": "Entity switch.rack_1 not found."},
+    "alice is running e2fsck or resize2fs": "alice is running e2fsck or resize2fs",
     "sudo: Ein Passwort ist nötig": "sudo: Ein Passwort ist nötig",
     "The sender was not authorized": '<a:Envelope xmlns:a="s"><a:Body><a:Fault><a:Reason>'
     "<a:Text>The sender was not authorized.</a:Text></a:Reason></a:Fault></a:Body></a:Envelope>",

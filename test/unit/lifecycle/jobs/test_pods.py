@@ -8,14 +8,8 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import Job, Pod
-from homelab_autoscaler.lifecycle.jobs.pods import (
-    DriverExit,
-    JobPodInspector,
-    RunStatus,
-    problem_from_events,
-    problem_from_status,
-    read_driver_exit,
-)
+from homelab_autoscaler.lifecycle.jobs.pod_problems import problem_from_events, problem_from_status
+from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, JobPodInspector, RunStatus, read_driver_exit
 from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from homelab_autoscaler.settings import Settings
