@@ -76,11 +76,15 @@ def find_job_wait(snapshot: SlotSnapshot, job: Job) -> Condition | None:
 
     A Job that was created during an override does not ask, so it must stop when the override ends.
     """
-    request = power_request_of(job)
-    has_check = has_check_container(job) or (request is not None and request.check is not None)
-    if not job.suspended and not has_check and current_check(snapshot) is not None:
+    if not job.suspended and not runs_check(job) and current_check(snapshot) is not None:
         return CHECKING
     return find_shutdown_wait(snapshot, timedelta.max)
+
+
+def runs_check(job: Job) -> bool:
+    """Return whether a shutdown Job runs the activity check. A Job that was created during an override does not."""
+    request = power_request_of(job)
+    return has_check_container(job) or (request is not None and request.check is not None)
 
 
 def reported_wait(slot: Node) -> Condition | None:

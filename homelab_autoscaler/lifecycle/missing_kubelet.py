@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
 REASON: Final = "KubeletMissing"
 MESSAGE: Final = (
-    "the kubelet is not running. The machine's owner may be using another operating system, so the operator does not "
-    "power it off. If the machine is hung, restart it manually"
+    "the kubelet is not running. The machine may be suspended or running another operating system, so the operator "
+    "does not power it off. If it is suspended, off or hung, start or restart it manually"
 )
 
 
@@ -55,16 +55,16 @@ def is_reported(slot: Node) -> bool:
 
 
 def must_keep_relay_on(snapshot: SlotSnapshot) -> bool:
-    """Return whether the startup must not power-cycle a relay, because the owner may have suspended the machine.
+    """Return whether the startup must not power-cycle a relay, because a user may have suspended the machine.
 
     A meter cannot tell sleep from off. A slot whose own shutdown leaves the relay on needs that power cycle for every
-    startup, so it is protected only while it reports a missing kubelet.
+    startup, so it is protected only after recent use, or while it reports a missing kubelet.
     """
-    power = snapshot.slot.spec.power
-    if power is None or not snapshot.is_reclaimable:
-        return False
-    starts_with_relay, stops_with_relay = (
-        any(is_relay(step.driver, step.settings) for step in driver_steps(power, action))
-        for action in (PowerAction.ON, PowerAction.OFF)
-    )
-    return starts_with_relay and (stops_with_relay or is_reported(snapshot.slot))
+    slot = snapshot.slot
+    owner_may_have_suspended = snapshot.is_reclaimable and (_uses_relay(slot, PowerAction.OFF) or is_reported(slot))
+    return (owner_may_have_suspended or snapshot.activity.recently_used) and _uses_relay(slot, PowerAction.ON)
+
+
+def _uses_relay(slot: Node, action: PowerAction) -> bool:
+    power = slot.spec.power
+    return power is not None and any(is_relay(step.driver, step.settings) for step in driver_steps(power, action))

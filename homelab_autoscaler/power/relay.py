@@ -94,8 +94,8 @@ class RelaySwitcher(PowerSwitcher):
                 if self._evidence.keep_relay_on:
                     self.confirmed = False
                     return (
-                        "the relay stays on, because the machine's owner may have suspended it. Press its power "
-                        "button. If it is shut down, you can turn its outlet off instead"
+                        "the relay stays on, because a user may have suspended the machine. Press its power button. "
+                        "If it is shut down, you can turn its outlet off instead"
                     )
                 self._switch(self._driver.power_off, DeviceState.OFF)
             except MachineRunningError:

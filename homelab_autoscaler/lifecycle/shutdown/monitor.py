@@ -163,7 +163,8 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
 
 def _activity_changes(ctx: TransitionContext, slot: Node, job: Job) -> dict[str, str | None]:
     """Store the answer of an activity check that has stopped the Job. A successful or forced shutdown ends any use."""
-    if job.succeeded or (ctx.snapshot.overrides_use and not ctx.end.never_ran):
+    was_forced = not activity.runs_check(job)  # The override may have ended since.
+    if job.succeeded or (was_forced and not ctx.end.never_ran):
         return ActivityRecord.changes(slot, None)
     driver_exit = ctx.deps.pods.observed_exit(job)
     if driver_exit is None or driver_exit.result.activity is None:

@@ -261,17 +261,18 @@ def _is_stale_node(
 
 
 def _may_keep_running(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine may only be disconnected, and must not need a power cycle to rejoin the cluster.
+    """Return whether the old kubelet may return without a reboot, for example after a suspend or a network outage.
 
     A running kubelet never registers a deleted Node again.
     """
-    if uses_wake_on_lan(snapshot.slot) and not snapshot.shutdown_succeeded_since_boot:
-        return True  # A user may have suspended the machine, and the packet then resumes its kubelet.
-    claim, record = snapshot.owning_claim, snapshot.power_on_record
+    slot, claim, record = snapshot.slot, snapshot.owning_claim, snapshot.power_on_record
     if record is not None and record.is_manual:
         return True
+    if snapshot.shutdown_succeeded_since_boot:
+        return False
     is_successor = claim is not None and claim.is_successor
-    return (is_successor or snapshot.has_owner) and not snapshot.shutdown_succeeded_since_boot
+    # A wake packet resumes a suspended kubelet. With an owner or a check, a failed startup may not lead to a reboot.
+    return is_successor or uses_wake_on_lan(slot) or snapshot.has_owner or slot.spec.activity_check is not None
 
 
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:

@@ -371,6 +371,23 @@ def test_activity_check_runs_again_before_a_shutdown_script(init, pool, installa
 
 
 @pytest.mark.vm
+def test_machine_that_its_user_suspends_gets_no_power_off_and_rejoins(init, pool, installation, cluster, guest):
+    init(*POWER_OFF)
+    pool.change(guest, startupPodSpec=pool.script(guest, "on") | {"timeoutSeconds": 300}, power={"startup": None})
+    start_inhibitor(guest, "backup")
+    boot, node = boot_id(guest), uid(guest.node())
+    installation.command("unclaim", guest.name)
+    wait_until_in_use(pool, guest, "backup inhibits shutdown")
+
+    guest.run("systemd-run --on-active=2 --timer-property=AccuracySec=1 systemctl suspend")
+    cluster.until("the slot is off", lambda: pool.phase(guest) == "off")
+    assert qemu_state() == "suspended"
+    pool.create_claim(guest)
+    pool.until_ready(guest)
+    assert (boot_id(guest), uid(guest.node()), pool.commands(guest)) == (boot, node, ["on"])
+
+
+@pytest.mark.vm
 def test_file_on_local_volume_survives_power_loss(init, pool, installation, cluster, guest, workload):
     init(*POWER_OFF)
     guest.run("install -d -m 777 /var/lib/e2e-volume; sync")

@@ -342,6 +342,20 @@ def test_withdrawn_kill_switch_no_longer_overrides(cluster, use, slot):
 
 
 @pytest.mark.exhaustive
+def test_unconfirmed_power_off_ends_the_use_even_if_its_override_has_ended(cluster):
+    keep_in_use(cluster, slot=SCRIPTS)
+    cluster.set_power_script("off", "m", code=1)
+    kill_switch(cluster)
+    cluster.until("the Job runs", lambda: shutdown_count(cluster), step=0.1)
+    cluster.kill_operator()
+    cluster.run(60)
+    cluster.apply_schedule(schedule={"windows": [{"from": "18:00", "to": "20:00"}]}, killSwitch=False)
+    cluster.restart()
+    cluster.run(60)
+    assert (cluster.power(), ActivityRecord.read(cluster.slot()).recently_used) == ("off", False)
+
+
+@pytest.mark.exhaustive
 def test_reboot_after_the_first_idle_answer_is_safe(cluster, use):
     keep_in_use(cluster)
     use.program = ""
@@ -541,6 +555,27 @@ def test_machine_that_is_disconnected_in_use_gets_no_power_off_even_after_a_fail
     cluster.run(2400)
     assert shutdown_count(cluster) == 0
     assert cluster.condition(cluster.slot(), "NeedsHuman").status == "True"
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, delete_claim])
+@pytest.mark.parametrize("absence", ["suspend", "outage", "outage with a failed wake"])
+def test_machine_in_use_rejoins_the_cluster_without_a_reboot(cluster, use, cause, absence):
+    keep_in_use(cluster, cause)
+    if absence == "suspend":
+        cluster.set_behaviour("m", suspends=True)
+        shut_down_manually(cluster)
+    else:
+        disconnect(cluster)
+    cluster.run(200)
+    if absence == "outage with a failed wake":
+        cluster.create_claim()
+        cluster.run(900)
+    use.is_connected = True
+    cluster.set_behaviour("m", kubelet_hung=False, suspends=False)
+    run_pod(cluster, within=120)
+    assert shutdown_count(cluster) == 0
 
 
 @pytest.mark.slow

@@ -222,7 +222,7 @@ def test_startup_for_a_machine_with_an_owner_only_turns_the_relay_on(relay_on):
     world = World(OFF, Meter(), relay_on=relay_on)
     code, message, _ = world.run(PowerAction.ON, METERED, verified=True, keep_relay_on=True)
     assert (code, world.cuts, world.relay_on) == (ExitCode.DONE, [], True)
-    assert ("may have suspended it" in message) is relay_on
+    assert ("may have suspended the machine" in message) is relay_on
 
 
 def test_startup_does_not_cycle_a_machine_that_refuses_connections():
