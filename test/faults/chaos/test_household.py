@@ -20,7 +20,8 @@ pytestmark = pytest.mark.faults
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [97, 132, 178, 201])
+@pytest.mark.matrix
+@pytest.mark.parametrize("seed", [97, 132, 178, 201, 262])
 def test_household_keeps_every_rule(seed):
     result = run_household(seed)
     assert not result.violations, result.timeline

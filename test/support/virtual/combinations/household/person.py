@@ -277,7 +277,8 @@ class Household(Homelab):
     def return_machine(self, computer: Computer) -> str:
         if not (computer.reclaimed or computer.with_owner) or not self._cli("return", computer):
             return ""
-        computer.reclaimed = computer.with_owner = False
+        computer.reclaimed = False
+        computer.with_owner &= self.cluster.seconds < (computer.appeared_at or 0)  # A later boot is the owner's again.
         computer.claimed_until = 0
         return self._last_command
 
