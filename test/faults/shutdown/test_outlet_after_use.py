@@ -10,7 +10,7 @@ from virtual.activity import ACTIVITY_CHECK
 from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
-from homelab_api.core import Pod
+from homelab_api.core import Job, Pod
 from homelab_api.drivers import Plug
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.actions import claims
@@ -124,4 +124,18 @@ def test_machine_that_the_operator_powered_off_after_use_is_woken(cluster, outle
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", within=900, step=10)
     create_pending_pod(cluster.client, "work")
     wait_until_scheduled(cluster, within=240)
+    assert outlet.cuts == 1
+
+
+@pytest.mark.exhaustive
+def test_machine_is_woken_after_the_result_of_its_forced_shutdown_is_lost(cluster, outlet):
+    claims.release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+    cluster.until("off", lambda: cluster.power() == "off", step=0.5)
+    cluster.kill_operator()
+    for job in cluster.jobs():
+        cluster.client.delete(Job, job.name, job.namespace, propagation="Background")
+    cluster.run(120)
+    cluster.restart()
+    create_pending_pod(cluster.client, "work")
+    wait_until_scheduled(cluster, within=900)
     assert outlet.cuts == 1
