@@ -33,7 +33,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, get_or_none
-from homelab_autoscaler.slot.keep_off import find_keep_off
+from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.standing_request import find_interrupted_claim
@@ -69,7 +69,7 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool 
         ActionError: The machine is reclaimed, another source has claimed it, or its schedule or a power cut forbids
             a claim.
     """
-    if find_keep_off(slot, actor.clock.now()) is None:
+    if not (find_keep_off(slot, actor.clock.now()) or unreadable_keep_off(slot)):
         return _claim(actor, slot, expires_at, force=force)
     _check_claimable(actor, slot, force=force)
     (ended,) = undo_keep_off(actor, slot).messages

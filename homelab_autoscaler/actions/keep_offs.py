@@ -10,7 +10,7 @@ from homelab_autoscaler.actions.freezes import frozen_pool_warning
 from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
+from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off, unreadable_keep_off
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -30,7 +30,7 @@ def keep_off(actor: Actor, slot: Node, until: datetime | None) -> Outcome:
 
 def undo_keep_off(actor: Actor, slot: Node) -> Outcome:
     """Allow claims for the machine again, if it is kept off."""
-    if find_keep_off(slot, actor.clock.now()) is None:
+    if not (find_keep_off(slot, actor.clock.now()) or unreadable_keep_off(slot)):
         return Outcome([f"{slot.name} is not kept off"])
     _store(actor, slot, value=None)
     outcome = Outcome([f"{slot.name} is no longer kept off"])

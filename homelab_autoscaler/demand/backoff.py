@@ -86,13 +86,13 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
 def _observe(
     record: WakeBackoff, claim: NodeClaim, view: ClusterView, settings: Settings, now: datetime
 ) -> WakeBackoff:
-    outcomes, ready = dict(record.outcomes), set()
+    outcomes, working = dict(record.outcomes), set()
     created_at = claim.metadata.creation_timestamp or now
     settles_at = settled_at(view, claim, settings, now) or now
     is_settled = _is_idle_release(claim) or (claim.wants_machine and now >= settles_at)
     for pod in chain.from_iterable(map(view.pods_of_template, record.outcomes)):
         # The pods of earlier boots may still exist. A terminating pod turns unready without having failed.
-        if pod.deleting or (pod.state.scheduled_at or now) < created_at:
+        if (pod.deleting and not _has_task_run(pod)) or (pod.state.scheduled_at or now) < created_at:
             continue
         key = template_key(pod)
         if not pod.state.node_name:
@@ -102,9 +102,9 @@ def _observe(
             outcome = WakeOutcome.UNUSED
         else:
             outcome = _outcome_of_bound(pod, claim, outcomes[key])
-            ready |= {key} if outcome is WakeOutcome.RAN and pod.state.is_ready else set()
+            working |= {key} if outcome is WakeOutcome.RAN and (pod.state.is_ready or pod.is_task) else set()
         outcomes[key] = max(outcomes[key], outcome, key=list(WakeOutcome).index)
-    recovered = {key: WakeOutcome.RAN for key in ready if outcomes[key] is WakeOutcome.FAILED}
+    recovered = {key: WakeOutcome.RAN for key in working if outcomes[key] is WakeOutcome.FAILED}
     return replace(record, outcomes=outcomes | recovered)
 
 
@@ -125,15 +125,21 @@ def _outcome_of_bound(pod: PodSummary, claim: NodeClaim, earlier: WakeOutcome) -
     state = pod.state
     if state.phase == "Succeeded":
         return WakeOutcome.SUCCEEDED
+    if _has_task_run(pod):
+        return WakeOutcome.RAN
     if state.phase == "Failed":
-        # The failed pod of a service still exists after its replacement has run and has been deleted.
-        return earlier if earlier is WakeOutcome.RAN and not pod.is_task else WakeOutcome.FAILED
-    # A Job's pod is deleted at its last restart, when it is ready.
-    if state.has_restarted and (pod.is_task or not state.is_ready):
+        # A failed pod still exists after its replacement has run and has been deleted.
+        return earlier if earlier is WakeOutcome.RAN else WakeOutcome.FAILED
+    if state.has_restarted and not state.is_ready:
         return WakeOutcome.FAILED
     if state.phase == "Running":
         return WakeOutcome.RAN
     return WakeOutcome.UNUSED if _is_idle_release(claim) else WakeOutcome.DELETED
+
+
+def _has_task_run(pod: PodSummary) -> bool:
+    """Return whether a pod that runs to completion has used its machine. A build that fails is normal work."""
+    return pod.is_task and (pod.state.phase in {"Running", "Succeeded"} or pod.state.has_failed_run)
 
 
 def _is_idle_release(claim: NodeClaim) -> bool:

@@ -3,7 +3,7 @@
 | Cause | The pause ends |
 |---|---|
 | A freeze or a dry run | with the freeze or dry run |
-| A power cut, unless the power-on command was sent | with the power cut |
+| A power cut or an unreadable keep-off, unless the power-on command was sent | with its cause |
 | A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_WAIT` |
 | The claim found its machine running, and the Node cannot accept pods | when the Node can accept pods |
 
@@ -27,6 +27,7 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_past_deadline
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.paused_timers import NodeWait, PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
@@ -90,7 +91,8 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     wait = _current_wait(snapshot, claim, window)
     # The end of each cause that applies now. None is an unknown end.
     ends = [snapshot.freeze.until] if snapshot.freeze is not None else []
-    if snapshot.power_cut is not None and claim.is_starting_up and claim.status.power_requested_at is None:
+    is_boot_blocked = snapshot.power_cut is not None or unreadable_keep_off(snapshot.slot)
+    if is_boot_blocked and claim.is_starting_up and claim.status.power_requested_at is None:
         ends.append(None)
     if wait is not None and found_machine_running(snapshot):
         ends.append(wait.reboot_until)

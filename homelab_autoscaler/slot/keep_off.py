@@ -6,7 +6,9 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final
+
+from pydantic import ConfigDict
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
@@ -26,7 +28,10 @@ _MAX_NAME_LENGTH: Final = 100
 
 @dataclass(frozen=True)
 class KeepOff(Record):
-    """Set by users to release a machine's claim and allow no new one. The value can also be only a time, or `{}`."""
+    """Set by users to release a machine's claim and allow no new one. The value can also be a time, or `true`."""
+
+    # Otherwise `{"enabled": false}` would keep the machine off.
+    __pydantic_config__ = ConfigDict(extra="forbid")
 
     annotation = f"{names.GROUP}/keep-off"
     strict = True
@@ -37,13 +42,14 @@ class KeepOff(Record):
     """Who requested it. This is not verified."""
 
     @classmethod
-    def if_unreadable(cls) -> Self:
-        """An unreadable value keeps the machine off until it is corrected or removed."""
-        return cls()
+    def if_unreadable(cls) -> None:
+        """The webhook rejects an unreadable value. If one is stored anyway, it blocks boots and powers nothing off."""
 
     @classmethod
     def decode(cls, text: str) -> Any:
-        """Also accept the short form, which is only the end time."""
+        """Also accept the short forms."""
+        if text == "true":
+            return {}
         return {"until": text} if annotation_values.read_time(text) else super().decode(text)
 
     def describe(self, format_end: Callable[[datetime], str] = format_time) -> str:
@@ -56,6 +62,13 @@ def find_keep_off(slot: Node, now: datetime) -> KeepOff | None:
     """Return the slot's record if it is in effect now, otherwise None."""
     record = KeepOff.read(slot)
     return record if record is not None and (record.until is None or now < record.until) else None
+
+
+def unreadable_keep_off(slot: Node) -> str:
+    """Return why an unreadable annotation blocks boots, or "". It could mean either "keep off" or the opposite."""
+    if KeepOff.annotation not in slot.metadata.annotations or KeepOff.read(slot) is not None:
+        return ""
+    return f"its keep-off annotation is invalid. To remove it, run `homelab-autoscaler keep-off {slot.name} --undo`"
 
 
 def why_kept_off(slot: Node, now: datetime) -> str:

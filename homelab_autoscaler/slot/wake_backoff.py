@@ -26,7 +26,7 @@ _DELETED: Final = (
 class WakeOutcome(StrEnum):
     """What became of the pods of one template after a machine was woken for them.
 
-    Later members take precedence, except that a pod that is ready turns `FAILED` into `RAN`.
+    Later members take precedence, except that a ready pod, or a Job that ran, turns `FAILED` into `RAN`.
     """
 
     DELETED = "Deleted"
@@ -38,7 +38,7 @@ class WakeOutcome(StrEnum):
     RAN = "Ran"
     """A pod was running."""
     FAILED = "Failed"
-    """A pod failed or kept restarting."""
+    """A service's pod failed or kept restarting, or a Job's pod could not start."""
     SUCCEEDED = "Succeeded"
     """A pod completed."""
 

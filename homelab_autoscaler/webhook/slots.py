@@ -17,6 +17,7 @@ from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.validation import Blocks, FieldError, pattern_warnings, validate_patterns
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
+from homelab_autoscaler.slot.keep_off import KeepOff, unreadable_keep_off
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, conflicting_taints, describe_hidden_taints
 from homelab_autoscaler.webhook.rejection import reject
@@ -43,7 +44,7 @@ _RISKY_SETTINGS: Final = {
 
 
 class SlotValidator:
-    """Checks a slot's labels, node name, power devices, activity check, taints, pod specs and `spec.killIfCommands`.
+    """Checks a slot's metadata, node name, devices, activity check, taints, pod specs and `spec.killIfCommands`.
 
     Args:
         get_group: Returns a Group by namespace and name, or None.
@@ -88,6 +89,7 @@ class SlotValidator:
             *self._validate_node_name(slot, old),
             *_validate_devices(conflicts, old),
             *new_causes(_address_errors(slot), _address_errors(old)),
+            *new_causes(_keep_off_errors(slot), _keep_off_errors(old)),
             *_validate_activity_check(slot, old),
             *self._validate_taints(slot, old),
             *self._validate_pod_specs(slot, old),
@@ -237,6 +239,14 @@ def _address_errors(slot: Node | None) -> list[FieldError]:
         for path, driver, settings in (_connections(slot) if slot else ())
         for field, value, fix in invalid_addresses(driver, settings)
     ]
+
+
+def _keep_off_errors(slot: Node | None) -> list[FieldError]:
+    if slot is None or not unreadable_keep_off(slot):
+        return []
+    key = KeepOff.annotation
+    fix = 'use "true" or an end time such as 2030-01-31T18:00:00Z. To allow boots, remove the annotation'
+    return [FieldError(f"metadata.annotations[{key}]", slot.metadata.annotations[key], fix, Blocks.NOTHING)]
 
 
 def _power_warnings(slot: Node) -> Iterable[str]:

@@ -149,6 +149,13 @@ class Termination(KubeModel):
     """The end of a container."""
 
     finished_at: Time | None = None
+    exit_code: int = 0
+    reason: str = ""
+
+    @property
+    def is_failed_run(self) -> bool:
+        """Whether the container ran and failed. The kubelet also reports an exit code if it never started."""
+        return self.exit_code != 0 and self.reason not in {"StartError", "ContainerCannotRun", "ContainerStatusUnknown"}
 
 
 class ContainerState(KubeModel):

@@ -62,6 +62,7 @@ class PodState(NamedTuple):
         template: A digest that is the same for the replicas of a workload and for the runs of a CronJob.
         scheduled_at: When the pod was bound to its node, or None.
         has_restarted: Whether a container has been restarted.
+        has_failed_run: Whether a container has run and exited with an error.
         awaits_kubelet: Whether the scheduler has bound the pod, and no kubelet has reported on it yet.
     """
 
@@ -82,6 +83,7 @@ class PodState(NamedTuple):
     template: str = ""
     scheduled_at: datetime | None = None
     has_restarted: bool = False
+    has_failed_run: bool = False
     awaits_kubelet: bool = False
 
 
@@ -253,6 +255,7 @@ def _state_of(pod: PodManifest) -> PodState:
         if spec.node_name
         else None,
         has_restarted=any(entry.restart_count for entry in statuses),
+        has_failed_run=any(entry.state.terminated.is_failed_run for entry in statuses),
         # A pod that was created with `nodeName` has no PodScheduled condition until a kubelet adds all conditions.
         awaits_kubelet=bool(spec.node_name) and scheduled is not None and "Initialized" not in conditions,
     )

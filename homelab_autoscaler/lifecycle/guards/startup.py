@@ -10,6 +10,7 @@ from homelab_autoscaler.claim.sources import may_power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 
 CLAIM_NOT_ADMITTED: Final = "ClaimNotAdmitted"
@@ -24,7 +25,9 @@ def claim_expired(inputs: GuardInput) -> Blocked | None:
 
 
 def kept_off(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine that a user keeps off. Its claim is about to be released."""
+    """Do not start a machine that a user keeps off. Unless the value is unreadable, its claim is about to end."""
+    if problem := unreadable_keep_off(inputs.snapshot.slot):
+        return Blocked("KeptOff", f"the machine is not powered on, because {problem}")
     if (keep_off := inputs.snapshot.keep_off) is None:
         return None
     return Blocked.without_condition("KeptOff", f"the machine is {keep_off.describe()}", Effect.CANCEL, keep_off.until)

@@ -105,7 +105,7 @@ def test_window_is_not_skipped_if_its_claim_had_not_started(cluster):
     wait_until_ready(cluster)
 
 
-@pytest.mark.parametrize("value", ["{}", "true", "2026-03-05T09:00:00+01:00", '{"until": "tomorrow"}'])
+@pytest.mark.parametrize("value", ["{}", "true", "2026-03-05T09:00:00+01:00"])
 def test_annotation_from_kubectl_powers_a_booting_machine_off(cluster, value):
     add_machine(cluster)
     cluster.create_claim(call=Call.MANUAL)
@@ -114,6 +114,47 @@ def test_annotation_from_kubectl_powers_a_booting_machine_off(cluster, value):
     cluster.run(5)
     wait_until_off(cluster)
     assert (cluster.power(), cluster.commands().count("on")) == ("off", 1)
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("value", ["false", "", "null", '{"until": "tomorrow"}', '{"enabled": false}'])
+def test_unreadable_value_evicts_no_pod_even_when_the_claim_expires(cluster, value):
+    add_machine(cluster, wakeOnDemand={})
+    cluster.create_claim(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=40))
+    cluster.until("booting", cluster.commands)
+    cluster.annotate(cluster.slot(), {KeepOff.annotation: value})
+    wait_until_ready(cluster)
+    cluster.create_pod("build")
+    cluster.run(90)
+    assert (cluster.commands(), cluster.get(Pod, "build").deleting) == (["on"], False)
+    assert KeepOff.annotation in cluster.condition(cluster.slot(), "AnnotationUnreadable").message
+
+
+REQUESTS = {
+    "pod": lambda cluster: create_pending_pod(cluster.client, "p"),
+    "minSize": lambda cluster: cluster.apply_group(minSize=1),
+    "schedule": lambda cluster: cluster.apply_schedule(schedule=ALL_DAY),
+    "claim": lambda cluster: cluster.create_claim(call=Call.MANUAL),
+}
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("request_machine", REQUESTS.values(), ids=REQUESTS)
+def test_unreadable_value_blocks_boots_until_it_is_removed(cluster, request_machine):
+    add_machine(cluster, wakeOnDemand={})
+    cluster.annotate(cluster.slot(), {KeepOff.annotation: "false"})
+    request_machine(cluster)
+    cluster.run(3000)
+    assert (cluster.commands(), cluster.slot().status.last_claim) == ([], None)
+    undo(cluster)
+    wait_until_ready(cluster)
+
+
+def test_claim_command_removes_an_unreadable_value(cluster):
+    add_machine(cluster)
+    cluster.annotate(cluster.slot(), {KeepOff.annotation: ""})
+    claims.claim(alice(cluster), cluster.slot(), None)
+    wait_until_ready(cluster)
 
 
 def test_drain_respects_pdb(cluster):

@@ -284,14 +284,14 @@ def test_wrong_guess_backs_off_exponentially_across_restarts_and_pod_names(clust
     assert requested(cluster) == ["m"]
 
 
-@pytest.mark.parametrize(("exit_code", "is_backed_off"), [("1", True), ("0", False)])
-@pytest.mark.matrix
-def test_only_a_pod_that_fails_starts_a_backoff(cluster, exit_code, is_backed_off):
+@pytest.mark.slow
+def test_failed_build_does_not_delay_the_next_one(cluster):
     add_pool(cluster)
-    add_pod(cluster, restartPolicy="Never", metadata={"annotations": {RUN_SECONDS: "5", EXIT_CODE: exit_code}})
-    cluster.until("running", lambda: pod_phase(cluster) == "Running")
-    wait_until_off(cluster)
-    assert bool(backoffs(cluster)) == is_backed_off
+    for name in ("first", "second"):
+        add_pod(cluster, name, restartPolicy="Never", metadata={"annotations": {RUN_SECONDS: "5", EXIT_CODE: "1"}})
+        cluster.until("failed", lambda name=name: pod_phase(cluster, name) == "Failed", within=120, step=5)
+        wait_until_off(cluster)
+    assert not backoffs(cluster)
 
 
 @pytest.mark.exhaustive

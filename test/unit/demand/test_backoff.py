@@ -22,9 +22,10 @@ def ago(seconds):
     return format_time(NOW - timedelta(seconds=seconds))
 
 
-def bound(phase="Running", *, ready=False, restarts=0, deleting=False, node="m", **spec):
+def bound(phase="Running", *, ready=False, restarts=0, deleting=False, node="m", end=None, **spec):
     conditions = [{"type": "Ready", "status": str(ready)}]
-    status = {"phase": phase, "conditions": conditions, "containerStatuses": [{"restartCount": restarts}]}
+    container = {"restartCount": restarts, "state": {"terminated": {"exitCode": 1, "reason": end}} if end else {}}
+    status = {"phase": phase, "conditions": conditions, "containerStatuses": [container]}
     metadata = {"creationTimestamp": ago(300), **({"deletionTimestamp": ago(0)} if deleting else {})}
     return pod(metadata=metadata, status=status, nodeName=node, **spec)
 
@@ -67,8 +68,14 @@ HISTORIES = {
     "unschedulable": ([[unschedulable(700)], []], 1),
     "service ran, then crash-loops": ([[bound(ready=True)], [CRASHING], []], 1),
     "replacement of a crashing service is never ready": ([[CRASHING], [bound()], []], 1),
-    "Job failed": ([[job(ready=True)], [job("Failed")]], 1),
-    "Job is deleted at its last restart": ([[job(restarts=6, ready=True)], []], 1),
+    "Job failed": ([[job(ready=True)], [job("Failed")]], None),
+    "Job failed between two plans": ([[job("Failed", end="Error")]], None),
+    "Job ran out of memory and is being deleted": ([[job("Failed", end="OOMKilled", deleting=True)], []], None),
+    "Job was rejected by the kubelet": ([[job("Failed")]], 1),
+    "Job was rejected, then ran": ([[job("Failed")], [job("Failed", end="Error"), job("Failed")], []], None),
+    "Job's container could not start": ([[job("Failed", end="StartError")]], 1),
+    "Job timed out in the image pull": ([[job("Pending")], [job("Failed", end="ContainerStatusUnknown")]], 1),
+    "Job is deleted at its last restart": ([[job(restarts=6, ready=True)], []], None),
     "service failed, then ran": ([[CRASHING], [RECOVERED], [bound(restarts=1, deleting=True)], []], None),
     "failed pod outlives its replacement": ([[bound("Failed")], [bound("Failed"), RECOVERED], [bound("Failed")]], None),
     "one of two replicas is ready": ([[RECOVERED, CRASHING], []], None),

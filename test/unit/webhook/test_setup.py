@@ -1,5 +1,6 @@
 """Registration of the webhook handlers, and their behavior with unsynced or stale caches."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -126,6 +127,15 @@ def test_claim_is_denied_while_its_machine_is_kept_off(make, until, allowed):
     slot = make.slot(metadata={"annotations": {KeepOff.annotation: until}})
     decision = judges(EmptyCacheManager(held=[slot]))[PATH_CLAIMS](create_request(make.claim().to_json()))
     assert (decision.allowed, "--undo" in str(decision)) == (allowed, not allowed)
+
+
+@pytest.mark.parametrize("value", ["false", "", "2h", '{"enabled": false}'])
+def test_unreadable_keep_off_is_rejected_unless_it_is_already_stored(make, value):
+    slot = make.slot(metadata={"annotations": {KeepOff.annotation: value}}).to_json()
+    judge, request = judges(EmptyCacheManager())[PATH_SLOTS], create_request(slot)
+    (cause,) = judge(request).causes
+    assert (KeepOff.annotation in str(cause), "remove the annotation" in str(cause)) == (True, True)
+    assert judge(replace(request, operation="UPDATE", old_object=slot)).allowed
 
 
 def test_claim_present_only_in_stale_cache_does_not_cause_denial(make):
