@@ -139,7 +139,7 @@ class Candidate:
             message = f"no running pod needs the machine, but it stays on: {self.blocker}"
             return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, message)
         if self.awaited_tasks:
-            when = f"the machine is released at {format_time(self.due_at)}, or as soon as its running tasks have ended"
+            when = "the machine is released when its idle timeout and its running tasks have ended"
             return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, f"{when}. {_describe(self.awaited_tasks)}")
         if self.awaits_check:
             message = "no pod needs the machine, so it is released when it is not in use"
@@ -271,8 +271,11 @@ def plan_releases(
                 _earlier_releases(view, candidate, now) if now >= candidate.due_at else (),
             )
         wait = find_feature_wait(view, candidate.slot, now)
-        blocker, until = wait or next(blockers, ("", None))
-        entry = replace(candidate, blocker=blocker, blocked_until=until, is_upcoming=wait is not None)
+        blocker, until = (wait.message, wait.until) if wait else next(blockers, ("", None))
+        is_upcoming = False
+        if wait and now < wait.expected_until:
+            is_upcoming, until = True, wait.expected_until
+        entry = replace(candidate, blocker=blocker, blocked_until=until, is_upcoming=is_upcoming)
         check = _activity_wait(view, entry, now)
         if entry.is_free and check in (None, activity.CHECKING):  # A machine that is in use counts for `minSize`.
             sizes[pool] -= 1

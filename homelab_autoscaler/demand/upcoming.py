@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.meta import format_time
 from homelab_autoscaler.demand.pod_fit.devices import needs_other_driver
@@ -20,14 +20,25 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.settings import Settings
+
+_UNKNOWN_DRIVER_WAIT: Final = timedelta(minutes=2)
+"""How long pods wait for a DRA driver that the machine is not known to have, before they try the next machine."""
 
 
 class FeatureWait(NamedTuple):
-    """What a ready machine waits for, as a clause, and the latest end of the wait."""
+    """What a ready machine waits for.
+
+    Attributes:
+        message: A clause for users.
+        until: The latest end of the wait. The machine stays on until then, or a slow driver would never be seen.
+        expected_until: Until when pending pods wake no other machine, and the idle timeout does not run.
+    """
 
     message: str
     until: datetime
+    expected_until: datetime
 
 
 def find_feature_wait(view: ClusterView, slot: Node, now: datetime) -> FeatureWait | None:
@@ -43,19 +54,26 @@ def find_feature_wait(view: ClusterView, slot: Node, now: datetime) -> FeatureWa
     if not record.waiting_since <= now < until:
         return None
     is_newly_missing = any(record.missing.get(key) == 0 for key in record.features)
-    if not is_newly_missing and view.needed_features.isdisjoint(record.missing) and not _is_driver_needed(view, record):
+    driver_needs = _needs_of_missing_drivers(view, record)
+    is_expected = (
+        is_newly_missing
+        or not view.needed_features.isdisjoint(record.missing)
+        or any(not needs_other_driver(needs, record.device_drivers or ()) for needs in driver_needs)
+    )
+    if not is_expected and not driver_needs:
         return None
     keys = [key for key in record.missing if key != UNSEEN_DRIVER]
     missing = describe_keys(keys, len(keys)) or "a DRA driver"
-    return FeatureWait(f"node {record.name} is ready, but waits for {missing} until {format_time(until)}", until)
+    message = f"node {record.name} is ready, but waits for {missing} until {format_time(until)}"
+    return FeatureWait(message, until, until if is_expected else record.waiting_since + _UNKNOWN_DRIVER_WAIT)
 
 
-def _is_driver_needed(view: ClusterView, record: RememberedNode) -> bool:
-    """Return whether the machine may still get a DRA driver, and a pending pod needs one that is not running there."""
+def _needs_of_missing_drivers(view: ClusterView, record: RememberedNode) -> list[Needs]:
+    """If the machine may still get a DRA driver, return the pending pods' needs that its running ones do not meet."""
     if not any(key.startswith(DRIVER) for key in record.missing):
-        return False
+        return []
     running = [name for name in record.device_drivers or () if DRIVER + name not in record.missing]
-    return any(needs_other_driver(needs, running) for needs in view.pending_needs)
+    return [needs for needs in view.pending_needs if needs_other_driver(needs, running)]
 
 
 def settled_at(view: ClusterView, claim: NodeClaim, settings: Settings, now: datetime) -> datetime | None:
@@ -66,4 +84,4 @@ def settled_at(view: ClusterView, claim: NodeClaim, settings: Settings, now: dat
     record, wait = RememberedNode.read(slot), find_feature_wait(view, slot, now)
     arrived_at = record.arrived_at if record and record.arrived_at and record.arrived_at <= now else None
     start = max(claim.status.ready_at, arrived_at or claim.status.ready_at)
-    return max(start + timedelta(seconds=settings.wake_settle_time), wait.until if wait else start)
+    return max(start + timedelta(seconds=settings.wake_settle_time), wait.expected_until if wait else start)

@@ -288,16 +288,47 @@ def test_pod_with_a_resource_claim_wakes_the_machine_with_its_driver(cluster, po
     assert explain(cluster).machines["b"].message == f"has no devices of DRA driver {GPU_DRIVER}"
 
 
-@pytest.mark.exhaustive
-def test_first_boot_waits_for_the_needed_driver_after_another_one_has_started(cluster):
+def wake_unseen_machine_for_dra_pod(cluster, machines):
     serve_dra(cluster)
-    add_pool(cluster, "ab")
+    add_pool(cluster, machines)
     gpu_class = device_class("gpu", f"device.driver == '{GPU_DRIVER}'")
     create_dra_objects(cluster, gpu_class, resource_claim("gpu", request("gpu")))
     add_rejected_pod(cluster, **uses("gpu"))
     wait_until_ready(cluster)
+
+
+@pytest.mark.exhaustive
+def test_pod_tries_unseen_machines_soon_and_each_stays_on_only_while_the_pod_is_pending(cluster):
+    wake_unseen_machine_for_dra_pod(cluster, "abc")
+    cluster.run(300)
+    assert requested(cluster) == ["a", "b", "c"]
+    delete_pod(cluster)
+    cluster.run(70)
+    assert requested(cluster) == []
+
+
+@pytest.mark.exhaustive
+def test_slow_driver_is_found_in_the_first_boot_despite_a_short_idle_timeout(cluster):
+    wake_unseen_machine_for_dra_pod(cluster, "a")
+    cluster.run(480)
+    create_dra_objects(cluster, resource_slice("gpu", nodeName="node-a"))
+    cluster.run(50)
+    assert (requested(cluster), RememberedNode.read(cluster.slot("a")).device_drivers) == (["a"], [GPU_DRIVER])
+
+
+@pytest.mark.exhaustive
+def test_pod_waits_for_a_slow_driver_that_the_machine_is_known_to_have(cluster):
+    add_dra_pool(cluster)
+    add_rejected_pod(cluster, **uses("gpu"))
+    cluster.run(550)
+    assert requested(cluster) == ["c"]
+
+
+@pytest.mark.exhaustive
+def test_first_boot_waits_for_the_needed_driver_after_another_one_has_started(cluster):
+    wake_unseen_machine_for_dra_pod(cluster, "ab")
     create_dra_objects(cluster, resource_slice("cpu", "cpu.example.com", nodeName="node-a"))
-    cluster.run(120)
+    cluster.run(110)
     assert requested(cluster) == ["a"]
     create_dra_objects(cluster, resource_slice("gpu", nodeName="node-a"))
     cluster.run(50)
