@@ -79,7 +79,7 @@ def _find_autoscaler_need(actor: Actor, slot: Node) -> Need | None:
 def _find_needing_pod(actor: Actor, slot: Node, group: Group) -> str:
     """Return `NAMESPACE/NAME` of a pod that cannot leave the machine or waits for its boot, or ""."""
     view, trigger, now = read_cluster_view(actor.client, slot.namespace), reported_trigger([group]), actor.clock.now()
-    usage = Usage(view, trigger, now)
+    usage = Usage(view, trigger, now, is_for_unclaim=True)
     if blocking := usage.find_blocking_pods(slot, usage.pods_to_evict(slot)):
         return blocking[0].pod.key
     waiting = WakePlanner(view, trigger, actor.settings, now).plan().waiting

@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.conditions import find_condition, new_condition
-from homelab_api.meta import format_time
+from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
 from homelab_autoscaler.demand.usage import is_workload
 from homelab_autoscaler.slot.ignored_pods import is_ignored
@@ -40,7 +40,7 @@ class StuckDrain(NamedTuple):
     @property
     def condition(self) -> Condition:
         """The claim's `Idle` condition, without its transition time."""
-        message = f"unless pod {self.pods[0].key} leaves, the release is given up at {format_time(self.give_up_at)}"
+        message = f"unless pod {self.pods[0].key} leaves within {format_duration(_TIMEOUT)}, the release is given up"
         return new_condition(ClaimCondition.IDLE, True, _DRAIN_STUCK, message)
 
 
@@ -60,6 +60,8 @@ def find_stuck_drain(usage: Usage, slot: Node, claim: NodeClaim) -> StuckDrain |
         is_new, grace_ends_at = (pod.state.scheduled_at or now) > released_at, pod.metadata.deletion_timestamp
         if pod.ended or not is_workload(pod) or (is_new and is_ignored(pod, group)):
             continue
+        if usage.awaits_replacement(slot, pod) and not is_new:
+            return None
         if is_new or grace_ends_at is None:  # To evict the same workload again and again is no progress.
             remaining.append(pod)
         elif now < grace_ends_at:

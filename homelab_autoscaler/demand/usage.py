@@ -15,8 +15,9 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Node
+from homelab_api.v2alpha1 import ClaimPhase, Node, OnDrainTimeout, Reason
 from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -25,6 +26,7 @@ from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 
 if TYPE_CHECKING:
@@ -38,6 +40,9 @@ if TYPE_CHECKING:
 
 _MIN_STAY: Final = timedelta(hours=1)
 """Pods are not moved to a machine whose claim expires sooner than this."""
+_REPLACEMENT_TIMEOUT: Final = timedelta(minutes=5)
+"""How long a drain waits for an evicted pod's replacement to be ready, if a PodDisruptionBudget requires that."""
+_CLOCK_SKEW: Final = timedelta(seconds=10)
 _NEVER: Final = datetime.max.replace(tzinfo=UTC)
 _ANNOTATE: Final = f"annotate the pod with {names.ANNOTATION_SAFE_TO_EVICT}=true"
 _IGNORE: Final = "add the pod to wakeOnDemand.ignorePods of the pool"
@@ -81,9 +86,13 @@ def is_lasting(claim: NodeClaim, now: datetime) -> bool:
 
 
 class Usage:
-    """Determines which pods need their machines, for one view of the cluster."""
+    """Determines which pods need their machines, for one view of the cluster.
 
-    def __init__(self, view: ClusterView, trigger: Trigger, now: datetime) -> None:
+    With `is_for_unclaim`, it predicts which pods need a machine after a user has released it.
+    """
+
+    def __init__(self, view: ClusterView, trigger: Trigger, now: datetime, *, is_for_unclaim: bool = False) -> None:
+        self._is_for_unclaim = is_for_unclaim
         self.view = view
         self.now = now
         self._priority_cutoff = trigger.priority_cutoff
@@ -96,7 +105,7 @@ class Usage:
     def find_blocking_pods(self, slot: Node, pods: Iterable[PodSummary]) -> list[BlockingPod]:
         """Return those of the pods that need the slot's machine if they are evicted together, oldest first."""
         pods = list(pods)
-        evictions = Counter(budget.uid for pod in pods for budget in self._budgets_of(pod))
+        evictions = self._count_evictions(slot, pods)
         releases = self._releases_before(slot) if pods else []
         verdicts = [(pod, next(filter(None, self._verdicts(pod, slot, evictions, releases)))) for pod in pods]
         blocking_pods = [verdict for _, verdict in verdicts if isinstance(verdict, BlockingPod)]
@@ -109,18 +118,63 @@ class Usage:
         unplaced = self._find_unplaced(pods, slot.spec.kubernetes_node_name) if pods else ()
         return {pod.uid for pod in pods} - {entry.pod.uid for entry in unplaced}
 
+    def awaits_replacement(self, slot: Node, pod: PodSummary) -> bool:
+        """Return whether the current drain has just used up the pod's PodDisruptionBudget by evicting another pod."""
+        started_at = self._drain_start(slot)
+        return started_at is not None and any(
+            started_at - _CLOCK_SKEW <= at and abs(self.now - at) < _REPLACEMENT_TIMEOUT
+            for budget in self._budgets_of(pod)
+            if (at := budget.exhausted_at)
+        )
+
+    def _count_evictions(self, slot: Node, pods: Sequence[PodSummary]) -> Counter[str]:
+        """Return how many evictions each PodDisruptionBudget has to allow now, by UID.
+
+        Pods that are replaced on another node leave one after the other, so together they need only one eviction.
+        """
+        together: Counter[str] = Counter()
+        in_turn: set[str] = set()
+        for pod in pods:
+            for budget in self._budgets_of(pod):
+                if not (self._is_replaced(slot, pod) and self._may_wait_for_replacements(slot)):
+                    together[budget.uid] += 1
+                elif not self.awaits_replacement(slot, pod):
+                    in_turn.add(budget.uid)
+        return together + Counter(in_turn)
+
+    def _is_replaced(self, slot: Node, pod: PodSummary) -> bool:
+        """Return whether the pod gets a replacement, and is evicted only if that fits on another node."""
+        is_expendable = is_ignored(pod, self.view.group_of(slot)) or pod.state.priority < self._priority_cutoff
+        return not is_expendable and _check_replacement(pod) is None
+
+    def _may_wait_for_replacements(self, slot: Node) -> bool:
+        """Return whether the drain can still be cancelled before `onTimeout: Force` deletes the remaining replicas."""
+        group = self.view.group_of(slot)
+        if group is None or slot.spec.paused:  # A paused slot gets no new claim.
+            return False
+        started_at = self._drain_start(slot)
+        timeouts = [claim.spec.drain_timeout for claim in self.view.claims_of(slot) if claim.active]
+        timeouts += [group.spec.drain.timeout, ShutdownRecord.read(slot).drain_timeout if started_at else None]
+        deadline = (started_at or self.now) + min(entry for entry in timeouts if entry is not None)
+        return group.spec.drain.on_timeout is OnDrainTimeout.WAIT or self.now < deadline
+
+    def _drain_start(self, slot: Node) -> datetime | None:
+        record = ShutdownRecord.read(slot)
+        claim_uids = [claim.uid for claim in self.view.claims_of(slot) if claim.holds_machine] or [""]
+        return record.drain_started_at if record.claim_uid in claim_uids and not record.drain_paused else None
+
     def _verdicts(
         self, pod: PodSummary, slot: Node, evictions: Counter[str], releases: Sequence[MovedPods]
     ) -> Iterator[BlockingPod | _Eviction | None]:
         """Yield the verdict of each rule, or None if it does not match. The first verdict decides.
 
-        `evictions` counts the pods of each PodDisruptionBudget that leave together with this pod.
+        `evictions` is the result of `_count_evictions`.
         """
         safe_to_evict, budgets = pod.metadata.annotations.get(names.ANNOTATION_SAFE_TO_EVICT), self._budgets_of(pod)
         if safe_to_evict == "false":
             fix = f"remove the annotation, or {_SCALE_TO_ZERO}"
             yield BlockingPod(pod, "has the annotation safe-to-evict: false", fix)
-        yield _check_stuck(pod, self._releases.get(key_of(slot)), self.now)
+        yield self._check_stuck(pod, slot)
         if is_instance_manager(pod):
             yield _Eviction.ALWAYS  # Only a drain can find out whether Longhorn removes its budget.
         yield _check_budgets(pod, budgets, evictions)
@@ -138,6 +192,21 @@ class Usage:
         if safe_to_evict != "true":
             yield _check_replacement(pod)
         yield _Eviction.IF_IT_FITS_ELSEWHERE
+
+    def _check_stuck(self, pod: PodSummary, slot: Node) -> BlockingPod | None:
+        """Check whether the last drain was given up because of the pod. A user's release starts a new attempt."""
+        record = self._releases.get(key_of(slot))
+        if record is None or not record.is_stuck(pod, self.now) or self._is_for_unclaim:
+            return None
+        unclaimed = (c for c in self.view.claims_of(slot) if c.active and end_reason(c) is Reason.UNCLAIMED)
+        if any((at := claim.metadata.deletion_timestamp) and at > record.recorded_at for claim in unclaimed):
+            return None
+        problem, fix = "did not leave", "find out what denies its eviction with kubectl drain --dry-run=server"
+        if is_instance_manager(pod):
+            problem = "was still protected by Longhorn's PodDisruptionBudget"
+            fix = "in Longhorn, disable scheduling on this node and evict its replicas"
+        reason = f"{problem} in the last drain, so the next attempt is at {format_time(record.retry_at)}"
+        return BlockingPod(pod, reason, f"{fix}. To try again now, run `homelab-autoscaler unclaim {slot.name}`")
 
     def _releases_before(self, slot: Node) -> list[MovedPods]:
         """Return the records of the releases whose pods were not meant to end up on this machine.
@@ -193,17 +262,6 @@ class Usage:
             elif budget.spec.selector is not None:
                 budgets[budget.namespace].append((label_term(budget.spec.selector), budget))
         return budgets
-
-
-def _check_stuck(pod: PodSummary, record: MovedPods | None, now: datetime) -> BlockingPod | None:
-    if record is None or not record.is_stuck(pod, now):
-        return None
-    until = f"so the next attempt is at {format_time(record.retry_at)}"
-    if is_instance_manager(pod):
-        reason = f"was still protected by Longhorn's PodDisruptionBudget in the last drain, {until}"
-        return BlockingPod(pod, reason, "in Longhorn, disable scheduling on this node and evict its replicas")
-    fix = "find out what denies its eviction with kubectl drain --dry-run=server"
-    return BlockingPod(pod, f"did not leave in the last drain, {until}", fix)
 
 
 def _check_budgets(

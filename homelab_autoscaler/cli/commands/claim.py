@@ -199,7 +199,8 @@ def unclaim(
     force: Annotated[
         bool,
         typer.Option(
-            "--force", help="Power off even a machine that is needed or in use, and ignore PodDisruptionBudgets."
+            "--force",
+            help="Power off even a machine that is needed or in use, and ignore PodDisruptionBudgets. Can lose data.",
         ),
     ] = False,
     _yes: Annotated[bool, typer.Option("--yes", "-y", hidden=True)] = False,  # Existing scripts pass it.

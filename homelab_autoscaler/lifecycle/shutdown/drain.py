@@ -25,6 +25,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
 )
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     current_drain_start,
+    describe_force_limit,
     drain_deadline,
     effective_drain_spec,
     find_evicted_once,
@@ -208,7 +209,7 @@ class ShutdownDrainer:
             forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
             ending = "leaves the machine to its owner" if snapshot.is_recorded_as_owners else "powers off the machine"
             action = (
-                f"the operator tries to delete the remaining pods and {ending}"
+                f"the operator tries to delete the remaining pods and {ending}{describe_force_limit(snapshot)}"
                 if forces
                 else "the machine stays on while pods remain"
             )
@@ -216,8 +217,8 @@ class ShutdownDrainer:
         else:
             reason = events.DRAIN_TIMED_OUT
             outlook = (
-                f"The machine stays on until the node is drained{_cancel_hint(snapshot)}. To power it off anyway, run "
-                f"`homelab-autoscaler unclaim {snapshot.slot.name} --force`"
+                f"The machine stays on until the node is drained{_cancel_hint(snapshot)}. To power it off anyway, "
+                f"which can lose data, run `homelab-autoscaler unclaim {snapshot.slot.name} --force`"
             )
         if not problems:
             return DrainWait(requeue_at)

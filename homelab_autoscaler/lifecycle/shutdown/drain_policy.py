@@ -165,6 +165,11 @@ def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> boo
     return boot_at is not None and pods is not None and all(pod.was_scheduled_after(boot_at) for pod in pods)
 
 
+def describe_force_limit(snapshot: SlotSnapshot) -> str:
+    """Return the end of a sentence about `onTimeout: Force`, if wake on demand may cancel the drain instead, or ""."""
+    return ", unless a PodDisruptionBudget still protects a pod" if is_cancelled_if_stuck(snapshot) else ""
+
+
 def skips_waits(snapshot: SlotSnapshot) -> bool:
     """Return whether the power-off waits neither for deleted pods to exit nor for volumes to detach."""
     if not snapshot.needs_drain or is_kill_switch_on(snapshot):

@@ -21,6 +21,7 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_autoscaler.runtime import ApiError, ConflictError, IncompleteListError, NotFoundError, TooManyRequestsError
+from homelab_autoscaler.slot.ignored_pods import is_instance_manager
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -42,6 +43,7 @@ A second batch would queue behind the cluster activity that the first one causes
 OBJECT_NAME: Final = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
 """A pod can refer to an owner or a PVC by any text, even one that cannot be part of a URL."""
 _PROTECTED: Final = "the node is protected, so no pod is evicted"
+_LAST_REPLICA: Final = ". Longhorn may have the only healthy replica of a volume on this node"
 _STUCK_AFTER: Final = timedelta(seconds=10)
 """How long a pod must outlive its grace period before it is reported as stuck."""
 
@@ -252,7 +254,8 @@ class PodEvictor:
             return None
         except ApiError as error:
             if _is_pdb_violation(error):
-                return _PodBlocker("a PodDisruptionBudget blocks its eviction")
+                cause = _LAST_REPLICA if is_instance_manager(pod) else ""
+                return _PodBlocker(f"a PodDisruptionBudget blocks its eviction{cause}")
             return _PodBlocker(f"eviction failed: {error.message}", is_denied=error.refused)
         return None
 

@@ -47,6 +47,7 @@ from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     claim_drain_timeout,
     current_drain_start,
+    describe_force_limit,
     effective_drain_spec,
     shed_drain_timeout,
 )
@@ -326,7 +327,8 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
         limit = f"{field}, {format_duration(drain_spec.timeout)}"
         if (until := drain_start + drain_spec.timeout) > snapshot.now:
             forces = drain_spec.on_timeout is OnDrainTimeout.FORCE
-            outcome = "is powered off even if pods remain" if forces else "stays on while pods remain"
+            forced = f"is powered off even if pods remain{describe_force_limit(snapshot)}"
+            outcome = forced if forces else "stays on while pods remain"
             yield Deadline(until, f"The drain times out, and the machine {outcome} ({limit}).")
     backoff_until = exhaustion_ends_at(snapshot.slot, snapshot.now, settings)
     if backoff_until and (claim is None or claim.phase is not ClaimPhase.READY):
@@ -368,7 +370,8 @@ def _claim_actions(
         release = f"Release the claim, which powers off the machine{power_off_caveat(slot)}, unless it is needed"
         yield commands.suggest(release, "unclaim", slot.name)
         if stored_need(claim) or source_of(claim) is SCHEDULE:
-            yield commands.suggest("Power it off although it is needed", "keep-off", slot.name)
+            risk = ", which can lose data" if effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE else ""
+            yield commands.suggest(f"Power it off although it is needed{risk}", "keep-off", slot.name)
     elif ShedClaim.read(slot):
         yield commands.suggest("Leave the machine off after the power cut", "unclaim", slot.name)
     elif (cut := find_power_cut(snapshot.group)) and cut.forbids_claims:

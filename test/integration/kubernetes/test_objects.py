@@ -194,6 +194,8 @@ def test_eviction_is_graceful_and_respects_pdb(api, namespace):
     api.create(f"{pods}/p/eviction", eviction)
     assert api.get(f"{pods}/p")["metadata"]["deletionGracePeriodSeconds"] == 30
     assert api.get(f"{pdbs}/b")["status"]["disruptionsAllowed"] == 0
+    (allowed,) = api.get(f"{pdbs}/b")["status"]["conditions"]
+    assert (allowed["type"], allowed["status"], "lastTransitionTime" in allowed) == ("DisruptionAllowed", "False", True)
 
 
 @pytest.fixture

@@ -35,7 +35,7 @@ _CRD: Final = {
 class Longhorn(Controller[str]):
     """Runs the pod `longhorn-system/instance-manager-<node>` on every ready node except the cluster's host.
 
-    The pod's budget is deleted once the node is cordoned and has no attached volume. Replicas are not simulated.
+    The pod's budget is deleted once the node is cordoned and has neither an attached volume nor a last replica.
     The pod is not created again while the node is cordoned. A volume is attached while a pod on the node uses a
     PersistentVolumeClaim of the storage class `longhorn`.
     """
@@ -45,6 +45,7 @@ class Longhorn(Controller[str]):
     def __init__(self, cluster: VirtualCluster) -> None:
         informers = InformerSet(cluster.plane.server.local(), cluster.time)
         super().__init__(cluster.plane.server.local(), cluster.time, informers)
+        self.nodes_with_last_replica: set[str] = set()
         self._nodes = self.informer(resources.NODES)
         self._pods = self.informer(resources.PODS)
         self._claims = self.informer(resources.PERSISTENT_VOLUME_CLAIMS)
@@ -65,7 +66,7 @@ class Longhorn(Controller[str]):
         pod, budget = self._pods.get((NAMESPACE, name)), self._budgets.get((NAMESPACE, name))
         labels = {"longhorn.io/component": "instance-manager", "longhorn.io/node": key}
         if node is None or objects.spec(node).get("unschedulable"):
-            if budget and not self._has_attached_volume(key):
+            if budget and key not in self.nodes_with_last_replica and not self._has_attached_volume(key):
                 await self.client.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, name))
         elif key != "host" and objects.condition_is(node, "Ready"):
             if budget is None:

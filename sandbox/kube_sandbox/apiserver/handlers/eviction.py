@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from kube_sandbox.apimachinery.objects import with_condition
 from kube_sandbox.apimachinery.status import ApiStatusError, bad_request, failure, not_found, success
 from kube_sandbox.apiserver.builtin.types import DELETE_OPTIONS
 from kube_sandbox.apiserver.handlers.options import DeleteOptions, parse_write_options, validate_delete_options
@@ -112,8 +113,12 @@ class EvictionHandler:
             raise _blocked_error(message)
         if options.dry_run:
             return
-        # `status` is part of `budget`, so storing the budget saves both changes.
+        # `status` is part of `budget`, so storing the budget saves these changes.
         status["disruptionsAllowed"] = allowed - 1
+        if allowed == 1:
+            exhausted = {"type": "DisruptionAllowed", "status": "False", "reason": "InsufficientPods", "message": ""}
+            exhausted["lastTransitionTime"] = self._state.timestamp()
+            status["conditions"] = with_condition(status.get("conditions") or [], exhausted)
         status.setdefault("disruptedPods", {})[stored.key.name] = self._state.timestamp()
         self._state.store.put(_PDB_COLLECTION, Key(stored.key.namespace, name), budget)
 
