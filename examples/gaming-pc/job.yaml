@@ -12,7 +12,7 @@ spec:
       restartPolicy: Never
       nodeSelector: {infra.homecluster.dev/group: desktops}
       tolerations:
-        - {key: interruptible, operator: Exists, effect: NoSchedule}
+        - {key: nvidia.com/gpu, operator: Exists, effect: NoSchedule}
       containers:
         - name: render
           image: busybox:1.37

@@ -9,7 +9,8 @@ spec:
   wakeOnDemand:
     idleTimeout: 10m
   nodeTaints:
-    - {key: interruptible, value: "true", effect: NoSchedule}  # a reclaim deletes pods at once
+    # Keeps other pods away, because a reclaim deletes pods at once. NVIDIA's DaemonSets tolerate this key and value.
+    - {key: nvidia.com/gpu, value: present, effect: NoSchedule}
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Node  # a slot, which describes one machine

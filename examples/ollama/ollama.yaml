@@ -31,7 +31,7 @@ spec:
       labels: {app: ollama}
     spec:
       # runtimeClassName: nvidia  # if NVIDIA's container runtime is not the default, as on k3s and Talos
-      tolerations:
+      tolerations:  # in case your GPU node has this taint
         - {key: nvidia.com/gpu, operator: Exists, effect: NoSchedule}
       containers:
         - name: ollama

@@ -9,9 +9,6 @@ spec:
   manualPowerOn: {keepFor: 2h}  # after you press the power button
   wakeOnDemand:
     idleTimeout: 2m  # starts when KEDA has deleted the pod
-  nodeTaints:
-    # Keeps other pods off the machine. NVIDIA's device plugin tolerates this key.
-    - {key: nvidia.com/gpu, value: present, effect: NoSchedule}
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Node  # a slot, which describes one machine

@@ -75,6 +75,18 @@ def start_job(cluster, job, seconds):
     create(cluster, job)
 
 
+def start_daemon_set(cluster, name, *tolerations):
+    labels, pod = {"app": name}, {"containers": [{"name": "c", "image": name}], "tolerations": list(tolerations)}
+    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+    metadata = {"name": name, "namespace": "kube-system"}
+    create(cluster, {"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": metadata, "spec": spec})
+
+
+def daemons_on(cluster, node):
+    pods = cluster.client.list(Pod, "kube-system", field_selector=f"spec.nodeName={node}").items
+    return {pod.metadata.labels["app"] for pod in pods}
+
+
 def ledger(cluster):
     return {machine.name: cluster.commands(machine.name) for machine in cluster.room.fleet}
 
@@ -100,6 +112,9 @@ def test_ollama_machine_is_on_until_the_deployment_is_scaled_to_zero(cluster):
     create(cluster, {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "nas"}, "spec": volume})
     create(cluster, namespace, claim, *application)
     wait_for_pods(cluster, "ollama", "Running")
+    start_daemon_set(cluster, "longhorn-csi-plugin")  # mounts the models, and has no toleration by default
+    cluster.run(5)
+    assert daemons_on(cluster, "ollama-1") == {"longhorn-csi-plugin"}
 
     _, scaler = read("ollama/keda.yaml")
     target = f"/apis/apps/v1/namespaces/ollama/deployments/{scaler['spec']['scaleTargetRef']['name']}"
@@ -141,6 +156,9 @@ def test_backup_that_outlasts_the_idle_timeout_finishes_before_the_power_off(clu
 
 def test_gaming_pc_wakes_for_a_job_and_is_never_powered_off_while_its_owner_has_it(cluster):
     cluster.create_namespace(names.AGENT_NAMESPACE)
+    # The default tolerations in the chart of NVIDIA's device plugin
+    start_daemon_set(cluster, "plugin", {"key": "nvidia.com/gpu", "operator": "Exists", "effect": "NoSchedule"})
+    start_daemon_set(cluster, "discovery", {"key": "nvidia.com/gpu", "value": "present", "effect": "NoSchedule"})
     apply_pool(cluster, "gaming-pc")
     cluster.until("left to its owner", lambda: cluster.get(NodeReclaim, "gaming-pc", POOLS_NAMESPACE), step=30)
     assert ledger(cluster) == {"gaming-pc": []}
@@ -157,6 +175,7 @@ def test_gaming_pc_wakes_for_a_job_and_is_never_powered_off_while_its_owner_has_
 
     cluster.client.delete(NodeReclaim, "gaming-pc", POOLS_NAMESPACE)
     wait_for_pods(cluster, "default", "Succeeded")
+    assert daemons_on(cluster, "gaming-pc") == {"plugin", "discovery"}
     wait_for_power(cluster, "off", "gaming-pc")
     assert ledger(cluster) == {"gaming-pc": ["off", "on", "off"]}
 
