@@ -65,7 +65,7 @@ def ssh(settings: JsonObject) -> list[Device]:
 
 def talos(settings: JsonObject) -> list[Device]:
     """Identify the machine. The endpoints only pass the call on."""
-    return [Device("host", _host(_text(settings, "node")))]
+    return [Device("host", normalize_host(_text(settings, "node")))]
 
 
 def ipmi(settings: JsonObject) -> list[Device]:
@@ -164,7 +164,8 @@ def _numbered(noun: str, number: str) -> str:
     return f"{noun} {number}" if number else ""
 
 
-def _host(text: str) -> str:
+def normalize_host(text: str) -> str:
+    """Return one spelling of a host name or IP address. An IPv6 address gets brackets."""
     host = text.lower().strip("[]").rstrip(".")
     with suppress(OSError, ValueError):
         return socket.inet_ntoa(socket.inet_aton(host))  # Like the resolver, this accepts forms such as 10.21.
@@ -176,7 +177,7 @@ def _host(text: str) -> str:
 
 def _endpoint(host: str, port: object, default_ports: Collection[int]) -> str:
     """Return the host, with the port unless it is a default. Other ports often lead to other machines."""
-    return _host(host) if port is None or port in default_ports else f"{_host(host)}:{port}"
+    return normalize_host(host) if port is None or port in default_ports else f"{normalize_host(host)}:{port}"
 
 
 def _url(text: str, default_ports: Collection[int] = ()) -> str:

@@ -10,9 +10,12 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import sanitize_message
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.v2alpha1 import ClaimCondition, UpsState
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.doctor.conditions import condition_findings
 from homelab_autoscaler.doctor.finding import DoctorCheck
+from homelab_autoscaler.doctor.neighbours import Service
+from homelab_autoscaler.doctor.servers import check_nut_server
 from homelab_autoscaler.views.text import sentence
 
 if TYPE_CHECKING:
@@ -61,6 +64,9 @@ def check_ups(state: DoctorState) -> Iterator[Finding]:
     groups = [group for group in state.groups if group.spec.ups]
     problems = condition_findings(state, check)
     problems += [finding for group in groups for finding in _check_essential_nodes(state, group)]
+    problems += [finding for group in groups for finding in check_nut_server(state, group)]
+    if groups:
+        problems += state.neighbours.skipped(check, Service, PodSummary)
     yield from problems
     reported = {finding.subject for finding in problems}
     for group in groups:

@@ -20,6 +20,8 @@ from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.demand.cluster import ClusterView
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.pod_fit.rooms import expected_room
+from homelab_autoscaler.doctor.neighbours import Neighbours, read_neighbours
 from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import ACTION_ACCOUNTS, LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
@@ -33,8 +35,9 @@ from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
+    from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.slot.probe_record import ProbeResult
 
@@ -143,6 +146,7 @@ class DoctorState:
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
         activity_probes: The same for the activity checks of running machines.
         mac_probes: The result of each MAC address lookup, or None if the user did not request them.
+        neighbours: The objects of other software. Empty if there are no slots.
     """
 
     target: DoctorTarget
@@ -173,6 +177,14 @@ class DoctorState:
     probes: Sequence[tuple[Node, ProbeResult]] = ()
     activity_probes: Sequence[tuple[Node, ProbeResult]] = ()
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
+    neighbours: Neighbours = field(default_factory=Neighbours)
+
+    def expected_rooms(self) -> Iterator[tuple[Node, Group, Room]]:
+        """Yield each slot that has a Group, with the labels and taints that its node has when it is ready."""
+        view = ClusterView({Group: self.groups, CoreNode: self.nodes})
+        for slot in self.slots:
+            if group := view.group_of(slot):
+                yield slot, group, expected_room(slot, group, view.node_of(slot))
 
     def name_of(self, obj: KubeObject) -> str:
         """Return the object's name, with its namespace unless that is the only one checked."""
@@ -204,6 +216,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         claims=list_in_pools(client, NodeClaim, target),
         reclaims=_read_if_permitted(lambda: list_in_pools(client, NodeReclaim, target)) or (),
         nodes=nodes,
+        neighbours=read_neighbours(client) if slots else Neighbours(),  # Can be slow, so it precedes the leader Lease.
         local_clock_skew=local_clock_skew,
         crds=None if crds is None else {crd.name: crd for crd in crds},
         webhook_errors={

@@ -28,7 +28,18 @@ from homelab_autoscaler.cli.errors import CommandError, CommandExitCode, UsageEr
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.doctor import autoscaler, conditions, devices, features, migration, pool, rollouts
+from homelab_autoscaler.doctor import (
+    autoscaler,
+    conditions,
+    devices,
+    features,
+    longhorn,
+    migration,
+    pool,
+    rollouts,
+    servers,
+    taints,
+)
 from homelab_autoscaler.doctor import cluster as installation
 from homelab_autoscaler.doctor.finding import CheckOutcome
 from homelab_autoscaler.doctor.report import NOTICE, Report
@@ -63,7 +74,11 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_job_placement,
     pool.check_boot_times,
     pool.check_node_objects,
+    longhorn.check_longhorn,
+    taints.check_daemon_sets,
+    taints.check_descheduler,
     devices.check_power_control,
+    servers.check_power_servers,
     devices.check_activity,
     devices.check_shared_devices,
     devices.check_power_meters,

@@ -1,4 +1,4 @@
-"""Shows what wake on demand will do with the pods on the nodes that `init` adds, before anything is applied."""
+"""Shows what will happen to the pods on the nodes that `init` adds, before anything is applied."""
 
 from __future__ import annotations
 
@@ -7,9 +7,13 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.demand.cluster import key_of, read_cluster_view
-from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.usage import Usage
-from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.doctor.longhorn import eviction_command
+from homelab_autoscaler.doctor.neighbours import read_neighbours
+from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
+from homelab_autoscaler.doctor.taints import check_daemon_sets
+from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot.ignored_pods import is_instance_manager
 from homelab_autoscaler.views.demand import reported_trigger
 
@@ -26,9 +30,10 @@ _LONGHORN_ADVICE: Final = (
 
 def preview_pods(installation: Installation, groups: Sequence[Group], slots: Sequence[Node]) -> Iterator[str]:
     """Yield the lines to print for these new slots. `groups` are their pools, which need not exist yet."""
+    yield from _describe_daemon_sets(installation, groups, slots)
     try:
         view = read_cluster_view(installation.client, None)
-    except ForbiddenError as error:
+    except ApiError as error:
         yield f"Cannot show which pods keep the machines on: {error.message}"
         return
     all_groups = {key_of(group): group for group in (*view.all(Group), *groups)}
@@ -40,10 +45,15 @@ def preview_pods(installation: Installation, groups: Sequence[Group], slots: Seq
     if longhorn := next(filter(is_instance_manager, view.all(PodSummary)), None):
         yield _LONGHORN_ADVICE
         for slot in slots:
-            yield (
-                f"  kubectl -n {longhorn.namespace} patch nodes.longhorn.io {slot.spec.kubernetes_node_name} "
-                """--type merge -p '{"spec":{"allowScheduling":false,"evictionRequested":true}}'"""
-            )
+            yield f"  {eviction_command(longhorn.namespace, slot.spec.kubernetes_node_name)}"
+
+
+def _describe_daemon_sets(installation: Installation, groups: Sequence[Group], slots: Sequence[Node]) -> Iterator[str]:
+    target, nodes = DoctorTarget((installation.namespace,)), tuple(installation.nodes.values())
+    neighbours = read_neighbours(installation.client, [DaemonSetSummary])
+    state = DoctorState(target, tuple(groups), tuple(slots), nodes=nodes, neighbours=neighbours)
+    for finding in check_daemon_sets(state):
+        yield f"Warning: {finding.subject}: {finding.message} {finding.fix}" if finding.fix else finding.message
 
 
 def _describe_node(usage: Usage, slot: Node) -> Iterator[str]:

@@ -92,6 +92,13 @@ def _targets(daemon_set: DaemonSetSummary, room: Room) -> bool:
     return why_excluded(needs.rules, (*needs.tolerations, *_DAEMON_TOLERATIONS), room) is None
 
 
+def excluding_taints(daemon_set: DaemonSetSummary, room: Room) -> list[Taint]:
+    """Return the taints that keep the DaemonSet off a node on which it would otherwise run."""
+    if not _targets(daemon_set, replace(room, taints=())):
+        return []
+    return [taint for taint in room.taints if not _targets(daemon_set, replace(room, taints=(taint,)))]
+
+
 def _room_of(node: CoreNode) -> Room:
     return current_rooms([node], ())[node.name]
 

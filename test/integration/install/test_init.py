@@ -19,7 +19,9 @@ from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 from terminal import run_in_terminal
 from web_site import WebClient, serve_with_sign_in
 
+from homelab_api import names
 from homelab_api.core import CoreNode, Pod, Secret
+from homelab_api.core.scheduling import DaemonSetManifest
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE
@@ -512,6 +514,21 @@ def test_pods_that_move_or_keep_a_node_on_are_shown_before_a_slot_exists(lab):
     assert f'pod default/{node}-web moves to another node, and loses the data in its emptyDir volume "tmp"' in output
     assert f"patch nodes.longhorn.io {node} " in output
     assert lab.names(Node) == lab.names(Group) == set()
+
+
+@pytest.mark.exhaustive
+def test_init_names_the_daemon_set_that_the_taint_of_a_pool_excludes(lab):
+    spec = {"adoptRunningMachines": True, "nodeTaints": [{"key": "games", "effect": "NoSchedule"}]}
+    metadata, labels = {"name": lab.pool}, {names.LABEL_GROUP: lab.pool}
+    group = {"apiVersion": Group.resource.api_version, "kind": "Group", "metadata": metadata, "spec": spec}
+    lab.file.write_text(yaml.safe_dump(group))
+    pod = {"containers": [{"name": "c", "image": "plugin"}], "nodeSelector": labels}
+    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+    lab.cluster.client.create_json(DaemonSetManifest, {"metadata": metadata, "spec": spec}, "default")
+
+    output = lab.init(lab.machine("m"), *plug_flags(lab.pool)).stdout
+
+    assert f"The taint games:NoSchedule excludes these DaemonSets: default/{lab.pool}." in output
 
 
 @pytest.mark.exhaustive
