@@ -15,9 +15,8 @@ from kube_scheduler import running_scheduler
 
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import HttpClient
-from kube_sandbox.scheduling.fit import filter_nodes
+from kube_sandbox.scheduling.fit import best_nodes, filter_nodes
 from kube_sandbox.scheduling.nodes import node_state
-from kube_sandbox.scheduling.score import best_nodes
 from kube_sandbox.testing.envtest import real_api_server
 
 pytestmark = pytest.mark.scheduler
@@ -69,6 +68,9 @@ def generate_pod(rng, name):
         options = {"nodeTaintsPolicy": "Honor", "nodeAffinityPolicy": "Ignore", "minDomains": 4}
         term |= {key: value for key, value in options.items() if rng.random() < 0.5}
         spec["topologySpreadConstraints"] = [term | {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]
+    elif rng.random() < 0.4:
+        preferred = [{"weight": rng.choice([1, 50]), "podAffinityTerm": term}]
+        spec["affinity"] = {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
     return {"metadata": {"name": name, "labels": labels}, "spec": spec}
 
 
@@ -100,7 +102,7 @@ def test_kube_scheduler_chooses_one_of_the_simulated_best_nodes(taints, tmp_path
                 for number in range(PODS_PER_CLUSTER):
                     pod = generate_pod(rng, f"pod-{number}")
                     fitting, _ = filter_nodes(pod, list(states.values()))
-                    best = [objects.name(state.node) for state in best_nodes(pod, fitting)]
+                    best = [objects.name(state.node) for state in best_nodes(pod, fitting, list(states.values()))]
                     chosen = await place(api, scheduler, pod)
                     assert chosen in (best or [None]), pod
                     best_counts[len(best)] += 1

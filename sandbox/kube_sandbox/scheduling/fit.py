@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from kube_sandbox.apimachinery import objects, taints
 from kube_sandbox.scheduling.nodes import PODS, footprint
-from kube_sandbox.scheduling.score import best_nodes
+from kube_sandbox.scheduling.score import highest_ranked
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -178,6 +178,27 @@ def filter_nodes(
     return fitting, reasons
 
 
+def best_nodes(pod: JsonObject, fitting: Sequence[NodeState], states: Sequence[NodeState]) -> list[NodeState]:
+    """Return those of the fitting nodes that have the highest score. `states` has all nodes."""
+    conflicts = [
+        (entry["weight"], entry["podAffinityTerm"], state.node)
+        for state in states
+        for other in (state.pods if _preferred_anti_affinity(pod) else state.pods_with_affinity)
+        for owner, target in ((pod, other), (other, pod))
+        for entry in _preferred_anti_affinity(owner)
+        if _term_selects(entry["podAffinityTerm"], owner, target)
+    ]
+    penalties = [
+        sum(weight for weight, term, node in conflicts if _share_domain(term, node, state.node)) for state in fitting
+    ]
+    return highest_ranked(pod, fitting, penalties)
+
+
+def _preferred_anti_affinity(pod: JsonObject) -> list[JsonObject]:
+    affinity = (objects.spec(pod).get("affinity") or {}).get("podAntiAffinity") or {}
+    return affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or []
+
+
 def select_node(
     pod: JsonObject, states: Sequence[NodeState], volumes: Sequence[JsonObject] = ()
 ) -> tuple[NodeState | None, str]:
@@ -191,7 +212,7 @@ def select_node(
     """
     fitting, reasons = filter_nodes(pod, states, volumes)
     if fitting:
-        return min(best_nodes(pod, fitting), key=lambda state: objects.name(state.node)), ""
+        return min(best_nodes(pod, fitting, states), key=lambda state: objects.name(state.node)), ""
     if not states:
         return None, "no nodes available to schedule pods"
     summary = ", ".join(sorted(f"{node_count} {reason}" for reason, node_count in reasons.items()))

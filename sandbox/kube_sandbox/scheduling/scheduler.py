@@ -24,9 +24,9 @@ _QUEUE_KEY: Final = "round"
 class Scheduler(Controller[Literal["round"]]):
     """Tries to schedule all pending pods whenever a relevant pod, node or volume changes.
 
-    Not simulated: preemption, preferred affinity, preferred topology spread (including the default that spreads the
-    replicas of a controller), image locality, `namespaceSelector` and `mismatchLabelKeys` in pod affinity, and the
-    binding of volumes. A PersistentVolumeClaim counts as bound if it has a `volumeName`.
+    Not simulated: preemption, preferred affinity other than anti-affinity, preferred topology spread (including the
+    default that spreads the replicas of a controller), image locality, `namespaceSelector` and `mismatchLabelKeys` in
+    pod affinity, and the binding of volumes. A PersistentVolumeClaim counts as bound if it has a `volumeName`.
     """
 
     component = SCHEDULER_NAME

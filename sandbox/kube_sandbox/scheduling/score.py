@@ -1,7 +1,7 @@
-"""Ranks nodes like three score plugins of the default profile of kube-scheduler 1.34.
+"""Ranks nodes like four score plugins of the default profile of kube-scheduler 1.34.
 
-They are NodeResourcesFit (least allocated), NodeResourcesBalancedAllocation and TaintToleration. Each gives 0 to 100
-points. See https://kubernetes.io/docs/reference/scheduling/config/#scheduling-plugins.
+They are NodeResourcesFit (least allocated), NodeResourcesBalancedAllocation, TaintToleration and InterPodAffinity.
+Each gives 0 to 100 points. See https://kubernetes.io/docs/reference/scheduling/config/#scheduling-plugins.
 """
 
 from __future__ import annotations
@@ -19,19 +19,23 @@ if TYPE_CHECKING:
 
 _MAX_SCORE: Final = 100
 _TAINT_WEIGHT: Final = 3
+_AFFINITY_WEIGHT: Final = 2
 _SCORED_RESOURCES: Final = ("cpu", "memory")
 
 
-def best_nodes(pod: JsonObject, fitting: Sequence[NodeState]) -> list[NodeState]:
-    """Return the nodes with the highest score, out of all nodes on which the pod fits."""
+def highest_ranked(pod: JsonObject, fitting: Sequence[NodeState], penalties: Sequence[int]) -> list[NodeState]:
+    """Return the fitting nodes with the highest score. `penalties` has each one's weight of preferred anti-affinity."""
     requests, scored = footprint(pod)
     counts = [_count_untolerated(pod, state.node) for state in fitting]
     most = max([1, *counts])
+    worst = max(penalties, default=0)
+    span = max(worst - min(penalties, default=0), 1)
     scores = [
         _least_allocated(scored, state)
         + _balanced_allocation(requests, state)
         + _TAINT_WEIGHT * (_MAX_SCORE - _MAX_SCORE * count // most)
-        for state, count in zip(fitting, counts, strict=True)
+        + _AFFINITY_WEIGHT * int(_MAX_SCORE * ((worst - penalty) / span))
+        for state, count, penalty in zip(fitting, counts, penalties, strict=True)
     ]
     highest = max(scores, default=0)
     return [state for state, score in zip(fitting, scores, strict=True) if score == highest]
