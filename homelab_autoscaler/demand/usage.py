@@ -184,7 +184,7 @@ class Usage:
                     pod, [entry for entry in releases if entry.is_within_window(pod.state.scheduled_at)], self.now
                 )
             yield _Eviction.ALWAYS
-        yield _check_return(pod, releases, self.now)
+        yield _check_return(pod, self._drop_superseded(releases, pod), self.now)
         if safe_to_evict != "true":
             yield _check_local_data(pod)
         if pod.state.priority < self._priority_cutoff:
@@ -220,6 +220,13 @@ class Usage:
             for key, record in self._releases.items()
             if key == key_of(slot) or (requested_at is not None and record.recorded_at <= requested_at)
         ]
+
+    def _drop_superseded(self, releases: Sequence[MovedPods], pod: PodSummary) -> list[MovedPods]:
+        """Return the releases that moved the pod's workload, unless a later release caused this pod."""
+        releases = [record for record in releases if record.is_replaced_by(pod, self.now)]
+        others = self._releases.values() if releases else ()
+        moves = [entry for entry in others if not entry.stuck and entry.is_replaced_by(pod, self.now)]
+        return [record for record in releases if all(entry.recorded_at <= record.recorded_at for entry in moves)]
 
     @cached_property
     def _releases(self) -> dict[str, MovedPods]:

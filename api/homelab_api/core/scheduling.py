@@ -51,6 +51,7 @@ class HostPath(KubeModel):
     """A file or directory of the node."""
 
     path: str = ""
+    type: str = ""
 
 
 class SchedulingVolume(PodVolume):

@@ -7,7 +7,6 @@ completely has `needs.problem` set, so it fits nowhere: it wakes no machine, and
 from __future__ import annotations
 
 import hashlib
-import re
 import sys
 from datetime import datetime  # noqa: TC003 - for pydantic
 from functools import lru_cache
@@ -18,6 +17,7 @@ from homelab_api.core.pod import pvc_names
 from homelab_api.core.scheduling import DaemonSetManifest, PodManifest, SchedulingSpec, SchedulingStatus
 from homelab_api.meta import KubeObject, ObjectMeta, OwnerReference, abbreviate
 from homelab_api.partial import from_stored_json
+from homelab_autoscaler.demand.pod_fit.local_data import is_host_data, is_pod_data
 from homelab_autoscaler.demand.pod_fit.needs import Needs, read_needs
 from homelab_autoscaler.runtime.client.decoding import trim_to_model
 
@@ -33,7 +33,6 @@ _USED_ANNOTATIONS: Final = (
 )
 _TEMPLATE_GENERATION: Final = "deprecated.daemonset.template.generation"
 """Unlike `metadata.generation`, the API server increases it only when the pod template changes."""
-_TIME_ZONE: Final = re.compile(r"/etc/(localtime|timezone)/?|/usr/share/zoneinfo(/[-+\w/]*)?")
 _MAX_TEXT_LENGTH: Final = 512
 _MAX_REQUESTER_LENGTH: Final = 256
 _END_PHASES: Final = frozenset({"Succeeded", "Failed"})
@@ -53,8 +52,8 @@ class PodState(NamedTuple):
         nominated_node: The node on which the scheduler is preempting other pods for this one, or "".
         unschedulable_since: When the scheduler marked the pod Unschedulable. None if it is not marked.
         scheduler_message: The shortened message of that condition.
-        host_path: The name of a `hostPath` volume, or "". Time zone files and volumes marked as safe do not count.
-        empty_dir: The name of a disk-backed `emptyDir` volume that is not marked as safe, or "".
+        host_path: The name of a `hostPath` volume that may hold data or devices and is not marked as safe, or "".
+        empty_dir: The name of an `emptyDir` volume that may hold data and is not marked as safe, or "".
         runs_to_completion: Whether its `restartPolicy` is not `Always`.
         ended_at: When the last container of a finished pod ended, if that is known.
         pvc_names: The pod's PersistentVolumeClaims, including those of ephemeral volumes.
@@ -244,8 +243,8 @@ def _state_of(pod: PodManifest) -> PodState:
         nominated_node=pod.status.nominated_node_name,
         unschedulable_since=since,
         scheduler_message=abbreviate(message, _MAX_TEXT_LENGTH),
-        host_path=next((v.name for v in volumes if v.host_path and not _TIME_ZONE.fullmatch(v.host_path.path)), ""),
-        empty_dir=next((v.name for v in volumes if v.empty_dir and v.empty_dir.medium != "Memory"), ""),
+        host_path=next((v.name for v in volumes if is_host_data(v)), ""),
+        empty_dir=next((v.name for v in volumes if is_pod_data(v, pod.metadata)), ""),
         runs_to_completion=spec.restart_policy != "Always",
         ended_at=max(end_times, default=None) if pod.status.phase in _END_PHASES else None,
         pvc_names=tuple(pvc_names(pod.name, spec.volumes)),

@@ -59,11 +59,10 @@ def test_pod_that_is_being_shrunk_still_has_its_old_size():
         ({"emptyDir": {}}, "", "data"),
         ({"hostPath": {"path": "/srv"}}, "other", "data"),
         ({"emptyDir": {}}, "other, data", ""),
-        ({"hostPath": {"path": "/etc/localtime"}}, "", ""),
-        ({"hostPath": {"path": "/etc/timezone"}}, "", ""),
-        ({"hostPath": {"path": "/usr/share/zoneinfo/Etc/GMT+1"}}, "", ""),
-        ({"hostPath": {"path": "/usr/share/zoneinfo/../../../srv"}}, "", "data"),
-        ({"hostPath": {"path": "/etc"}}, "", "data"),
+        ({"hostPath": {"path": "/srv/control", "type": "Socket"}}, "", ""),
+        ({"hostPath": {"path": "/srv/app.sock", "type": "Directory"}}, "", "data"),
+        ({"hostPath": {"path": "/run/zigbee", "type": "CharDevice"}}, "", "data"),
+        ({"hostPath": {"path": "/run/sdb", "type": "BlockDevice"}}, "", "data"),
         ({"emptyDir": {"medium": "Memory"}}, "", ""),
     ],
 )
@@ -71,6 +70,33 @@ def test_local_data_is_detected(source, safe, expected):
     annotations = {f"{names.ANNOTATION_SAFE_TO_EVICT}-local-volumes": safe}
     summary = received(pod_spec(volumes=[{"name": "data", **source}]), annotations=annotations)
     assert (summary.state.host_path or summary.state.empty_dir) == expected
+
+
+WITHOUT_DATA = """
+    /etc/localtime /etc/timezone /usr/share/zoneinfo/Etc/GMT+1 /etc/ssl/certs /etc/machine-id /lib/modules/
+    /usr/lib/modules/6.1.0 /var/run/docker.sock /run/k3s/containerd/containerd.sock /run/k3s/containerd /run/dbus
+    /var/run/dbus/system_bus_socket /var/run/cilium /run/spire/agent-sockets /run/xtables.lock
+    /var/snap/microk8s/common/run/containerd.sock /var/lib/kubelet/pods /var/lib/kubelet//plugins/./csi-nfsplugin/
+    /var/lib/kubelet/device-plugins /var/lib/kubelet/pod-resources /var/lib/k0s/kubelet/plugins_registry
+    /var/lib/rancher/k3s/agent/kubelet/plugins/a.b /var/snap/microk8s/common/var/lib/kubelet/plugins
+    /data/k8s/plugins/driver.longhorn.io /var/lib/rook/exporter /var/lib/rook/storage/log
+"""
+WITH_DATA_OR_DEVICES = """
+    / /etc /var /var/lib /var/log /tmp /run /var/run/. /proc /dev /dev/dri /dev/x.sock /sys/class/gpio /run/udev
+    /run/media /var/run/media/me/disk /run/media/sockets /run/mount /run/user /run/desktop/mnt/host /run/nvidia
+    /run/.. /usr/share/zoneinfo/../../../srv /var/lib/kubelet/plugins/.. /runner/x /lib/modules-backup /srv/run/x
+    /srv/a.sock/data /srv/sockets /srv/minecraft/plugins/a.b /srv/my-kubelet/pods /var/lib/kubelet
+    /var/lib/kubelet/plugins-data /var/lib/kubelet/plugins/kubernetes.io /var/lib/kubelet/plugins/a.b/volumes
+    /var/lib/kubelet/plugins/kubernetes.io/csi/a.b/1/globalmount /var/lib/kubelet/pods/1
+    /var/lib/kubelet/pods/1/volumes/a/kubelet/pods /var/lib/longhorn /var/lib/rook /var/lib/rook/mon-a/data
+"""
+
+
+@pytest.mark.parametrize("path", (WITHOUT_DATA + WITH_DATA_OR_DEVICES).split())
+def test_first_host_path_that_may_hold_data_or_devices_is_reported(path):
+    volumes = [{"name": "first", "hostPath": {"path": path}}, {"name": "second", "hostPath": {"path": "/srv"}}]
+    expected = "second" if path in WITHOUT_DATA.split() else "first"
+    assert received(pod_spec(volumes=volumes)).state.host_path == expected
 
 
 @pytest.mark.parametrize(
