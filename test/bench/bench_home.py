@@ -12,15 +12,15 @@ import logging
 import re
 from collections import Counter
 from itertools import pairwise
+from statistics import mean
 from typing import TYPE_CHECKING
 
 import structlog
 from home.cluster import HomeCluster
 from home.controllers import owner_kind
-from home.workload import KEPT, NAMESPACE, POOL, Workload, total_hours
+from home.workload import HELM_TIMEOUT, NAMESPACE, POOL, Workload, total_hours
 from observed.table import BRIEF, describe_saving, report
 from virtual.cluster import VirtualCluster
-from virtual.longhorn import Longhorn
 from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, SETTINGS, TIMINGS
 
 from homelab_api import names
@@ -34,13 +34,13 @@ if TYPE_CHECKING:
 
 CLAIMS = f"{names.GROUP}/nodeclaims"
 RATIO_BAR = 1.15
+SAVING_BAR_PERCENT = 95
 SAMPLE_SECONDS = 30
 RELEASE_SECONDS = 3 * MINUTE
 """The time that a machine may need for the drain and the shutdown before it counts as staying on."""
 CORDON_BAR_MINUTES = 10
 """An idle release waits five minutes for Longhorn's budget before it gives up."""
 CAME_BACK_SECONDS = 10 * MINUTE
-HELM_TIMEOUT = 5 * MINUTE
 
 
 class Observer:
@@ -139,22 +139,20 @@ def powered_periods(home: HomeCluster, machine: str) -> list[tuple[float, float]
 
 
 def count_needless_boots(home: HomeCluster, seen: Observer, machine: str, periods: list[tuple[float, float]]) -> int:
-    """Count the boots during which no pod waited for the machine. A rollout justifies one boot of the kept Node."""
+    """Count the boots during which no pod waited for the machine. A rollout justifies one boot."""
     boots = [on for on, _ in periods if on > 0]
     needless = {on for on in boots if not any(start <= on <= end for start, end in seen.waits[machine])}
-    for start, end in home.rollouts if machine == KEPT else ():
+    for start, end in home.rollouts:
         needless.discard(next((on for on in boots if start <= on <= end), None))
     return len(needless)
 
 
-def measure(seed: int, days: int, *, taint: bool, longhorn: bool) -> None:
-    """Replay one workload and report the results."""
+def measure(seed: int, days: int, *, taint: bool) -> float:
+    """Replay one workload, report the results, and return the percentage of the possible saving."""
     workload = Workload(seed, days)
     if BRIEF:
         workload.truncate(3 * HOUR)  # This includes the nightly backup.
     with VirtualCluster(settings=SETTINGS, timings=TIMINGS) as cluster:
-        if longhorn:
-            Longhorn(cluster)
         home = HomeCluster(cluster, workload, taint=taint)
         seen = Observer(home)
         home.replay(seen.sample, SAMPLE_SECONDS)
@@ -164,7 +162,8 @@ def measure(seed: int, days: int, *, taint: bool, longhorn: bool) -> None:
     print(f"home {seed}, taint {'on' if taint else 'off'}: {len(workload.apps)} applications for {duration} hours")
     hours, ideal = (sum(map(total_hours, entries.values())) for entries in (periods, seen.ideal))
     bound = sum(total_hours(workload.ideal_periods(machine, with_timeouts=False)) for machine in POOL)
-    print(describe_saving(hours, always_on=len(POOL) * duration, bound=bound, ideal=ideal))
+    always_on = len(POOL) * duration
+    print(describe_saving(hours, always_on=always_on, bound=bound, ideal=ideal))
     for machine, best in seen.ideal.items():
         actual = f"{total_hours(periods[machine]):6.2f} h in {len(periods[machine]):2} periods"
         print(f"  {machine}: on for {actual}, ideal with idle timeout {total_hours(best):5.2f} h in {len(best):2}")
@@ -172,6 +171,7 @@ def measure(seed: int, days: int, *, taint: bool, longhorn: bool) -> None:
         f"  pods that fit on the small nodes: {len(seen.strays)} ran in the pool, {home.descheduled} were descheduled, "
         f"{len(seen.unschedulable)} were unschedulable at some time"
     )
+    print(f"  Longhorn's CSI sidecars in the pool, at the start and after each upgrade: {home.sidecars}")
     for message, seconds in seen.unexplained.most_common(3):
         print(f"  unexplained for {seconds / MINUTE:.1f} min on {message}")
     if taint:
@@ -182,10 +182,12 @@ def measure(seed: int, days: int, *, taint: bool, longhorn: bool) -> None:
     report("boots without a pod or a DaemonSet rollout that needs the machine", needless, 0)
     in_time = sum(end - start <= HELM_TIMEOUT for start, end in home.rollouts)
     report("DaemonSet rollouts that took longer than Helm waits", len(workload.daemon_set_rollouts) - in_time, 0)
+    report("rollouts of Longhorn that placed no CSI sidecar in the pool", home.sidecars.count(0), 0)
     report("evicted Jobs", len(seen.evicted_jobs), 0)
     started = sum(map(len, seen.waits.values()))
     report("pods for the pool that never ran", sum(bool(app.machine) for _, app in workload.runs) - started, 0)
     report("longest time that a machine was on and cordoned", seen.longest_cordon / MINUTE, CORDON_BAR_MINUTES, "min")
+    return 100 * (always_on - hours) / (always_on - bound)
 
 
 def main() -> None:
@@ -193,12 +195,13 @@ def main() -> None:
     parser.add_argument("seeds", nargs="*", type=int, default=[1, 2, 3], help="default: 1 2 3")
     parser.add_argument("--taint", choices=["on", "off", "both"], default="both", help="the PreferNoSchedule taint")
     parser.add_argument("--days", type=int, default=1, help="default: 1")
-    parser.add_argument("--no-longhorn", action="store_true", help="leave out Longhorn's instance managers")
     if BRIEF:
         parser.set_defaults(seeds=[1], taint="on")
     options = parser.parse_args()
     gc.set_threshold(100_000)  # By default, Python scans the cached objects far more often than is useful here.
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING))
     for taint in ("on", "off") if options.taint == "both" else (options.taint,):
-        for seed in options.seeds:
-            measure(seed, options.days, taint=taint == "on", longhorn=not options.no_longhorn)
+        shares = [measure(seed, options.days, taint=taint == "on") for seed in options.seeds]
+        if taint == "on":
+            title = f"share of the possible saving, mean of the seeds {options.seeds}"
+            report(title, mean(shares), SAVING_BAR_PERCENT, "%", at_least=True)

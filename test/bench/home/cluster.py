@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import random
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from virtual import cluster as virtual
 from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import VirtualCluster, run_sync
 from virtual.daemon_sets import DaemonSet
-from virtual.longhorn import STORAGE_CLASS
+from virtual.longhorn import STORAGE_CLASS, Longhorn
 from virtual.workload import HOUR, MINUTE, add_local_volume, cron
 
 from home.controllers import (
@@ -21,7 +22,7 @@ from home.controllers import (
     owned_by,
     owner_kind,
 )
-from home.workload import DAEMON_SETS, HOSTNAME, KEPT, NAMESPACE, POOL, SMALL_NODES, STOP_SECONDS, App
+from home.workload import DAEMON_SETS, HOSTNAME, LONGHORN, NAMESPACE, POOL, SMALL_NODES, STOP_SECONDS, App
 from homelab_api.v2alpha1 import Node
 from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.install.pool import group_manifest, slot_manifest
@@ -48,6 +49,7 @@ class HomeCluster:
         self.workload = workload
         self.descheduled = 0
         self.rollouts: list[tuple[float, float]] = []  # The start and end of each finished DaemonSet rollout.
+        self.sidecars: list[int] = []  # Longhorn's CSI sidecars in the pool, at the start and after each upgrade.
         self._api = cluster.plane.server.local()
         self._rng = random.Random(0)
         self._cron_jobs: dict[str, JsonObject] = {}
@@ -61,6 +63,10 @@ class HomeCluster:
         self._boot(SMALL_NODES)
         self._install_apps()
         self._boot(POOL)
+        self._longhorn = Longhorn(cluster)
+        self._longhorn.install_workloads(cluster)
+        cluster.run(MINUTE)
+        self._count_sidecars()
         self._init_pool(taint=taint)
         cluster.start()
         cluster.run(_WARM_UP)
@@ -75,10 +81,18 @@ class HomeCluster:
         node = f"node-{machine}"
         return self.pods.where(lambda pod: pod["spec"].get("nodeName") == node and not objects.is_finished_pod(pod))
 
+    def _count_sidecars(self) -> None:
+        self.sidecars.append(sum(objects.name(pod).startswith("csi-") for name in POOL for pod in self.pods_on(name)))
+
     def _boot(self, machines: dict[str, Machine]) -> None:
         for name, machine in machines.items():
             times = {"boot_seconds": machine.boot_seconds, "stop_seconds": STOP_SECONDS}
-            self.cluster.add_machine(name, create_slot=False, announce_shutdown=True, **times)
+            # Without a graceful node shutdown, Longhorn's pods stay on a kept Node, so an upgrade needs its machine.
+            self.cluster.add_machine(name, create_slot=False, announce_shutdown=name not in POOL, **times)
+            if name in POOL:  # The operator would mistake the benchmark's slow heartbeat for the end of a shutdown.
+                simulated = self.cluster.simulated_machine(name)
+                timings = replace(simulated._context.timings, lease_renew=10.0)
+                simulated._context = replace(simulated._context, timings=timings)
             self.cluster.change_node_spec(name, capacity=machine.capacity | {"pods": "110"}, labels={})
             self.cluster.press_power_button(name)
         self.cluster.run(3 * MINUTE)
@@ -104,7 +118,7 @@ class HomeCluster:
 
     def _install_apps(self) -> None:
         self.cluster.create_namespace(NAMESPACE)
-        add_local_volume(self.cluster, KEPT, NAMESPACE)
+        add_local_volume(self.cluster, "big", NAMESPACE)
         agent = [{"name": "c", "image": "v1", "resources": {"requests": {"cpu": "100m"}}}]
         self.daemon_sets = {name: DaemonSet(self.cluster, name, NAMESPACE, containers=agent) for name in DAEMON_SETS}
         for app in self.workload.apps:
@@ -172,8 +186,12 @@ class HomeCluster:
 
     async def _roll_out_daemon_set(self, name: str, version: int) -> None:
         begin = self.now
-        self.daemon_sets[name].set_image(f"{name}:{version}")
-        await self._wait_until(self.daemon_sets[name].is_rolled_out)
+        if name == LONGHORN:
+            await self._longhorn.upgrade(f"{name}:{version}")
+            self._count_sidecars()
+        else:
+            self.daemon_sets[name].set_image(f"{name}:{version}")
+            await self._wait_until(self.daemon_sets[name].is_rolled_out)
         self.rollouts.append((begin, self.now))
 
     async def _deschedule(self) -> None:

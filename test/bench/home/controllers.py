@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from virtual import longhorn
+
 from kube_sandbox.apimachinery import objects, resources, taints
 from kube_sandbox.apimachinery.types import ResourceInfo
 from kube_sandbox.framework.controller import Controller
@@ -106,4 +108,6 @@ def _is_movable(pod: JsonObject) -> bool:
 
 def _tolerates(pod: JsonObject, node: JsonObject) -> bool:
     effects = {"NoSchedule", "NoExecute", "PreferNoSchedule"}  # The real plugin does not exempt PreferNoSchedule.
-    return taints.first_untolerated(taints.taints_of(node), taints.tolerations_of(pod), effects) is None
+    # The real Longhorn's pods have no toleration. The simulated one is meant only for the scheduler.
+    tolerations = [] if objects.namespace(pod) == longhorn.NAMESPACE else taints.tolerations_of(pod)
+    return taints.first_untolerated(taints.taints_of(node), tolerations, effects) is None

@@ -19,11 +19,10 @@ NAMESPACE: Final = "apps"
 HOSTNAME: Final = "kubernetes.io/hostname"
 GPU: Final = "nvidia.com/gpu"
 STOP_SECONDS: Final = 15
-KEPT: Final = "big"
-"""The machine with a local volume, whose Node is kept while it is off."""
-DAEMON_SETS: Final = ("cilium", "node-exporter", "csi-plugin")
-"""They tolerate every taint, so each of their rollouts needs the machine with the kept Node."""
-_SETTLE_SECONDS: Final = 30
+DAEMON_SETS: Final = ("cilium", "node-exporter")
+LONGHORN: Final = "longhorn"
+"""Its driver makes the operator keep every Node, so each rollout of a DaemonSet needs both machines of the pool."""
+HELM_TIMEOUT: Final = 5 * MINUTE
 
 
 class Machine(NamedTuple):
@@ -83,7 +82,7 @@ class Workload:
         runs: When each Job is created, and when the GPU service is scaled up from zero, in order.
         rollouts: When an application gets a new version.
         reboot: When which small node is drained and rebooted.
-        daemon_set_rollouts: When a DaemonSet gets a new version.
+        daemon_set_rollouts: When a DaemonSet or all of Longhorn gets a new version.
     """
 
     def __init__(self, seed: int, days: int) -> None:
@@ -104,7 +103,9 @@ class Workload:
         ]
         self.reboot = rng.randrange(HOUR, self.seconds - HOUR), rng.choice(list(SMALL_NODES))
         self.daemon_set_rollouts = [
-            (day + rng.randrange(DAY - HOUR), name) for day in cron(DAY, self.seconds) for name in DAEMON_SETS
+            (day + rng.randrange(DAY - HOUR), name)
+            for day in cron(DAY, self.seconds)
+            for name in (*DAEMON_SETS, LONGHORN)
         ]
 
     def truncate(self, seconds: int) -> None:
@@ -164,18 +165,19 @@ class Workload:
     def ideal_periods(self, machine: str, *, with_timeouts: bool) -> list[tuple[int, int]]:
         """Return the periods with the least total time in which the machine can be on.
 
-        A period starts when work arrives, and includes the boot, the work and the shutdown. `with_timeouts` adds the
-        operator's own waits: the idle timeout after work, and the settle time after a DaemonSet rollout. Every way to
-        split the work into such periods is considered.
+        A period starts when work arrives, and includes the boot, the work and the shutdown. A DaemonSet rollout
+        requires the machine for Helm's timeout, counted from the change. `with_timeouts` adds the idle timeout after
+        work. Every way to split the work into such periods is considered.
         """
-        idle, settle = (IDLE_TIMEOUT, _SETTLE_SECONDS) if with_timeouts else (0, 0)
-        runs = [(at, app.seconds + idle) for at, app in self.runs if app.machine == machine]
-        runs += [(at, settle) for at, _ in self.daemon_set_rollouts if machine == KEPT]
+        idle = IDLE_TIMEOUT if with_timeouts else 0
+        # Each entry has the arrival, the seconds of work, and the earliest end.
+        runs = [(at, app.seconds + idle, at) for at, app in self.runs if app.machine == machine]
+        runs += [(at, 0, at + HELM_TIMEOUT) for at, _ in self.daemon_set_rollouts]
         runs.sort()
 
-        def period(group: Sequence[tuple[int, int]]) -> tuple[int, int]:
+        def period(group: Sequence[tuple[int, int, int]]) -> tuple[int, int]:
             ready = group[0][0] + POOL[machine].boot_seconds
-            end = max(max(at, ready) + seconds for at, seconds in group) + STOP_SECONDS
+            end = max(max(max(at, ready) + seconds, until) for at, seconds, until in group) + STOP_SECONDS
             return group[0][0], min(end, self.seconds)
 
         best: list[list[tuple[int, int]]] = [[]]  # best[n] covers the first n runs.

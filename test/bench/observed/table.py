@@ -16,10 +16,13 @@ BRIEF = os.environ.get("BRIEF") == "1"
 """Run at the smallest size. Only bars of zero, which count errors, apply at that size."""
 
 
-def report(title: str, value: float, bar: float, unit: str = "", *, strict: bool = False) -> None:
+def report(
+    title: str, value: float, bar: float, unit: str = "", *, strict: bool = False, at_least: bool = False
+) -> None:
     """Print a measured value and its bar, and record a miss. With `strict`, the value must be below the bar."""
-    met = value < bar if strict else value <= bar
-    limit = f"{'<' if strict else '<='} {bar:g} {unit}"
+    sign = ">=" if at_least else "<" if strict else "<="
+    met = {">=": value >= bar, "<": value < bar, "<=": value <= bar}[sign]
+    limit = f"{sign} {bar:g} {unit}"
     measured = f"{value:.{0 if value >= 1000 or not value else 2}f} {unit}"
     line = f"{title:76}{measured:>12}"
     if not BRIEF or bar == 0:
