@@ -13,7 +13,8 @@ from homelab_api.core import Taint
 from homelab_autoscaler.demand.pod_fit.fit import why_excluded
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.usage import is_workload
-from homelab_autoscaler.slot.tolerations import DRAIN_TAINTS, TaintToleration
+from homelab_autoscaler.slot.moved_pods import MovedPods, owner_uid
+from homelab_autoscaler.slot.tolerations import DRAIN_TAINTS, TaintToleration, describe_drain_toleration
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 _DAEMON_TOLERATIONS: Final = (
     *(TaintToleration(key, effect="NoExecute") for key in (names.TAINT_NOT_READY, names.TAINT_UNREACHABLE)),
@@ -73,10 +75,25 @@ def find_daemon_set_rollouts(
 
 def find_pod_rollouts(pods: Iterable[PodSummary]) -> Iterator[Rollout]:
     """Yield the controllers, other than DaemonSets, of the pods on a Node."""
-    for controller, own in _by_controller(pod for pod in pods if is_workload(pod) and not pod.deleting).items():
-        waiting = [pod for pod in own if pod.state.awaits_kubelet]
+    # A StatefulSet replaces a terminating pod only after the kubelet has confirmed its end.
+    pods = (pod for pod in pods if is_workload(pod) and (not pod.deleting or pod.controller_kind == "StatefulSet"))
+    for controller, own in _by_controller(pods).items():
+        # A pod that tolerates the drain can start just before the power-off, and then stays Running.
+        waiting = [pod for pod in own if pod.state.awaits_kubelet or describe_drain_toleration(pod.needs.tolerations)]
         is_available = all(pod.state.is_ready for pod in own)
         yield Rollout(_digest(controller), (waiting or own)[0], waiting, bool(waiting), is_available)
+
+
+def was_forced_off(rollout: Rollout, record: ShutdownRecord) -> bool:
+    """Return whether the last shutdown was forced despite these pods, or the pods that they replace."""
+    if rollout.owner.resource.kind != "Pod" or record.drain_forced_at is None or record.ended_at is None:
+        return False
+    moved = MovedPods(record.ended_at, record.evicted_once)
+    return all(
+        moved.is_within_window(pod.state.scheduled_at)
+        and (not pod.state.awaits_kubelet or owner_uid(pod) in moved.owner_uids)
+        for pod in rollout.pods
+    )
 
 
 def targets_node_while_off(daemon_set: DaemonSetSummary, node: CoreNode) -> bool:

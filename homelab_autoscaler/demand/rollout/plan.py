@@ -15,13 +15,14 @@ from homelab_autoscaler.claim.availability import find_obstacles, is_ready_for_h
 from homelab_autoscaler.claim.sources import ROLLOUT, source_of
 from homelab_autoscaler.demand.candidates import Candidates
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
-from homelab_autoscaler.demand.rollout.detect import find_daemon_set_rollouts, find_pod_rollouts
+from homelab_autoscaler.demand.rollout.detect import find_daemon_set_rollouts, find_pod_rollouts, was_forced_off
 from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.power_cut import unclaimed_since_resume
 from homelab_autoscaler.slot.rollout_record import ActiveRollout, RolloutRecord, RolloutWake
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -241,6 +242,8 @@ class RolloutPlanner:
         return reason and f"is not woken, because {reason}"
 
     def _why_limited(self, machine: _Machine, rollout: Rollout) -> str:
+        if was_forced_off(rollout, ShutdownRecord.read(machine.inputs.slot)):
+            return "was forced off although this workload tolerates its drain"
         if earlier := machine.record.wakes.get(rollout.key):
             return f"is not woken again for the same controller before {format_time(earlier.at + _DAY)}"
         wakes = self._wakes[rollout.owner.namespace]

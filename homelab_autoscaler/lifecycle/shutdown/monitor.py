@@ -150,6 +150,8 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
         )
         if end.event is EndEvent.JOB_COMPLETED:
             ended_record = _with_ended_boot(ctx, ended_record, renewed_at)
+            if ctx.snapshot.takeover.is_forced:  # Even if the node was empty, so that a late pod does not wake it.
+                ended_record = replace(ended_record, drain_forced_at=record.drain_forced_at or ended_at)
         if ended_record.old_boot_may_run and not (slot.spec.power and slot.spec.power.sleep):
             renewed_at = ""  # The next heartbeat may be part of a slow shutdown, and would not prove a wake.
         annotations |= ended_record.to_annotation() | _activity_changes(ctx, slot, job)
