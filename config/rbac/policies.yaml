@@ -472,8 +472,9 @@ spec:
       : []).filter(c, c.type != ''Suspended''))'
     message: the operator can change only the condition Suspended in the status of a node
     reason: Forbidden
-  - expression: request.operation == 'DELETE' || (variables.labels.all(key, key in variables.newLabels || key ==
-      '5spot.finos.org/reclaim-agent' || key in variables.appliedLabels && !(key in ['node-role.kubernetes.io/control-plane',
+  - expression: request.operation == 'DELETE' || (variables.labels.all(key, key in variables.newLabels || (key ==
+      '5spot.finos.org/reclaim-agent' || key == 'node.kubernetes.io/exclude-from-external-load-balancers' && variables.oldLabels[key]
+      == 'homelab-autoscaler') || key in variables.appliedLabels && !(key in ['node-role.kubernetes.io/control-plane',
       'node-role.kubernetes.io/master', 'node-role.kubernetes.io/controlplane', 'node-role.kubernetes.io/etcd',
       'node-role.kubernetes.io/arbiter', 'etcd.k3s.cattle.io/node-name', 'etcd.rke2.cattle.io/node-name', 'node-role.kubernetes.io/controller',
       'node.kubernetes.io/microk8s-controlplane'] || (key + '=' + variables.oldLabels[key]) in ['k8sd.io/role=control-plane',
@@ -496,7 +497,8 @@ spec:
     reason: Forbidden
   - expression: 'request.operation == ''DELETE'' || (!variables.isProtected || has(variables.new.spec.providerID)
       == has(variables.old.spec.providerID) && (!has(variables.new.spec.providerID) || variables.new.spec.providerID
-      == variables.old.spec.providerID) && variables.labels.all(key, !(key in variables.newLabels) && key == ''5spot.finos.org/reclaim-agent'')
+      == variables.old.spec.providerID) && variables.labels.all(key, !(key in variables.newLabels) && (key == ''5spot.finos.org/reclaim-agent''
+      || key == ''node.kubernetes.io/exclude-from-external-load-balancers'' && variables.oldLabels[key] == ''homelab-autoscaler''))
       && variables.annotations.all(key, !(key in variables.newAnnotations) && (key.startsWith(''infra.homecluster.dev/'')
       || key.startsWith(''5spot.finos.org/''))) && variables.addedTaints.size() == 0 && variables.removedTaints.all(key,
       (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'')) || key in [''ToBeDeletedByClusterAutoscaler'',

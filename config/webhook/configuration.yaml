@@ -154,3 +154,30 @@ webhooks:
         expression: '!has(object.metadata.deletionTimestamp)'
       - name: not-the-manager
         expression: request.userInfo.username != "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler"
+  # Denies nothing. It delays a new node's first pods until the operator has added the machine's taints.
+  - name: node-taints.infra.homecluster.dev
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: homelab-autoscaler-webhook
+        namespace: homelab-autoscaler-system
+        path: /wait-for-taints
+        port: 443
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        resources: [nodes]
+        operations: [UPDATE]
+        scope: Cluster
+    objectSelector:
+      matchExpressions:
+        - {key: node-role.kubernetes.io/control-plane, operator: DoesNotExist}
+    matchPolicy: Equivalent
+    failurePolicy: Ignore
+    sideEffects: None
+    timeoutSeconds: 5
+    matchConditions:
+      - name: removes-the-not-ready-taint
+        expression: >-
+          [oldObject, object].map(node, has(node.spec.taints) && node.spec.taints.exists(taint,
+          taint.key == "node.kubernetes.io/not-ready" && taint.effect == "NoSchedule")) == [true, false]

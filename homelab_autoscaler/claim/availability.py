@@ -10,7 +10,7 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusable_reason
+from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusable_reason
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
@@ -166,7 +166,7 @@ def _has_reusable_startup(inputs: AvailabilityInput) -> bool:
     """Return whether the machine is booting for a claim that any source may replace, and will then accept pods."""
     is_booting = any(claim.is_starting_up or has_ended_during_boot(claim) for claim in inputs.claims)
     is_offered = is_booting and Takeover(inputs.slot, inputs.claims).allows()
-    return is_offered and not (inputs.node and has_foreign_cordon(inputs.node))
+    return is_offered and not (inputs.node and has_lasting_cordon(inputs.node))
 
 
 def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
@@ -191,7 +191,7 @@ def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
 
 def find_cordon_obstacle(slot: Node, group: Group | None, node: CoreNode | None) -> Obstacle | None:
     """Return an obstacle if a foreign cordon would outlast the boot, so that the machine could not accept pods."""
-    if node is None or not has_foreign_cordon(node) or not slot.keeps_node(group):
+    if node is None or not has_lasting_cordon(node) or not slot.keeps_node(group):
         return None
     message = f"its node is cordoned. To use the machine, run `kubectl uncordon {node.name}`"
     return Obstacle(ObstacleKind.CORDONED, message)

@@ -30,7 +30,7 @@ from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCaus
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
 from homelab_autoscaler.demand.usage import is_workload
-from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusable_reason
+from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
@@ -169,7 +169,7 @@ class Candidates:
             return _unavailable("has not finished its shutdown") if self._now >= off_by else None
         if node is None or not unusable_reason(node, entry.group.spec.node_readiness_taints, ignore_own_cordon=True):
             return None
-        if has_foreign_cordon(node) and observed_power(node) is PowerState.ON:
+        if has_lasting_cordon(node) and observed_power(node) is PowerState.ON:
             return _unavailable("is cordoned")
         since = claim.status.power_requested_at or claim.metadata.creation_timestamp
         ready = node.condition("Ready")

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, PowerState
 from homelab_api.v2alpha1.demand import WakeOnDemand
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.phase import has_foreign_cordon, observed_power
+from homelab_autoscaler.phase import has_lasting_cordon, observed_power
 
 if TYPE_CHECKING:
     from datetime import datetime, timedelta
@@ -55,7 +55,7 @@ def is_down_while_idle(
     if takeover.claim is None or not takeover.needs_new_startup or observed_power(node) is PowerState.ON:
         return False
     may_wake = is_empty or takeover.may_have_suspended_late or release_due_at(takeover.claim, group) is not None
-    return may_wake and not (node and has_foreign_cordon(node))
+    return may_wake and not (node and has_lasting_cordon(node))
 
 
 def idle_timeout(group: Group) -> timedelta:

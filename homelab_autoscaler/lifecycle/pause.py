@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_past_deadline
-from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.paused_timers import NodeWait, PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -172,7 +172,7 @@ def _is_rebooting(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         return wait.reboot_until is None or snapshot.now < wait.reboot_until
     # The operator may have been down while the Node was cordoned and still Ready.
     ready, started_at = snapshot.node_ready_condition, claim.status.started_at
-    if snapshot.node is None or not has_foreign_cordon(snapshot.node) or ready is None or ready.status != "Unknown":
+    if snapshot.node is None or not has_lasting_cordon(snapshot.node) or ready is None or ready.status != "Unknown":
         return False
     return started_at is not None and ready.last_transition_time is not None and ready.last_transition_time > started_at
 

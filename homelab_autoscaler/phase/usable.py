@@ -70,6 +70,32 @@ def has_foreign_cordon(node: CoreNode) -> bool:
     return not is_being_scaled_down(node) or names.TAINT_UNSCHEDULABLE in keys[: keys.index(names.TAINT_TO_BE_DELETED)]
 
 
+def is_cordoned_by_talos(node: CoreNode | None) -> bool:
+    """Return whether Talos has cordoned the node for a shutdown or an upgrade."""
+    return node is not None and node.spec.unschedulable and names.ANNOTATION_TALOS_CORDONED in node.metadata.annotations
+
+
+def has_lasting_cordon(node: CoreNode) -> bool:
+    """Return whether the node has a foreign cordon that would outlast a boot.
+
+    Talos removes its own cordon when it boots. Until then that cordon is foreign, because an upgrade may be running.
+    """
+    return has_foreign_cordon(node) and not is_cordoned_by_talos(node)
+
+
+def has_own_exclusion(node: CoreNode) -> bool:
+    """Return whether the operator has excluded the node from load balancers."""
+    return node.metadata.labels.get(names.LABEL_EXCLUDE_FROM_BALANCERS) == names.OWN_EXCLUSION_VALUE
+
+
+def labels_in_service(node: CoreNode) -> dict[str, str]:
+    """Return the node's labels without the one that the operator adds for a drain."""
+    labels = dict(node.metadata.labels)
+    if has_own_exclusion(node):
+        del labels[names.LABEL_EXCLUDE_FROM_BALANCERS]
+    return labels
+
+
 def describe_deletion(node: CoreNode) -> str | None:
     """Return a message that explains why a deleted node still exists, or None if it is not being deleted.
 
@@ -128,7 +154,7 @@ def _describe_cordon_source(node: CoreNode) -> str:
         return "by the operator"
     if not has_foreign_cordon(node):
         return "by Cluster Autoscaler for a scale-down"
-    return "by a user or another controller"
+    return "by a user or another controller" if has_lasting_cordon(node) else "by Talos"
 
 
 def _describe_blocking_taints(node: CoreNode, readiness_taints: Sequence[Taint]) -> str | None:

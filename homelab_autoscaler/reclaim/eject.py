@@ -206,7 +206,7 @@ class Ejector:
             with steps.attempt(Step.CORDON):
                 patch = reclaim_patch(node, effect)
                 try:
-                    return self._node_writer.apply(node, patch)
+                    return self._node_writer.cordon(node, patch)
                 except InvalidError:
                     # A kubelet can fill the node's annotations up to their size limit. The taint needs none.
                     if "taints" in patch.get("spec", {}):

@@ -103,6 +103,7 @@ _MANAGED_TAINTS: Final = (
 )
 _MANAGED_ANNOTATIONS: Final = (
     *_MANAGED,
+    names.ANNOTATION_TALOS_CORDONED,
     "capacity.topolvm.io",
     "cattle.io",
     "cluster.talos.dev",

@@ -29,6 +29,7 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, index_by_device
 from homelab_autoscaler.slot.leftovers import MIGRATE_HINT
 from homelab_autoscaler.webhook.claims import ClaimValidator
+from homelab_autoscaler.webhook.nodes import wait_for_taints
 from homelab_autoscaler.webhook.reclaims import ReclaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator, validate_time_based_schedule
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
@@ -48,6 +49,7 @@ WEBHOOK_CONFIGURATION_NAME: Final = "homelab-autoscaler"
 """Name of the ValidatingWebhookConfiguration."""
 PATH_CLAIMS: Final = "/validate-nodeclaims"
 PATH_SLOTS: Final = "/validate-nodes"
+PATH_NODE_TAINTS: Final = "/wait-for-taints"
 PATH_GROUPS: Final = "/validate-groups"
 PATH_RECLAIMS: Final = "/validate-nodereclaims"
 PATH_SCHEDULED_MACHINES: Final = "/validate-scheduledmachines"
@@ -111,6 +113,9 @@ def build_handlers(
         return in_watched_namespace(request)
 
     handlers[PATH_SCHEDULED_MACHINES] = validate_scheduled_machine
+    handlers[PATH_NODE_TAINTS] = partial(
+        wait_for_taints, manager.client, manager.clock, cached.slots_of_node, cached.get_group
+    )
     return handlers | {PATH_TIME_BASED_SCHEDULES: validate_time_based_schedule}  # It reads no other objects.
 
 

@@ -348,6 +348,18 @@ def test_token_only_removes_its_own_changes_from_a_control_plane_node(thief):
     assert outcome(thief, "PATCH", DRAINED, uncordon) == ACCEPTED
 
 
+@pytest.mark.parametrize("path", [WORKER, CONTROL_PLANE])
+def test_token_removes_only_its_own_load_balancer_exclusion(thief, admin, path):
+    def label(value):
+        return {"metadata": {"labels": {names.LABEL_EXCLUDE_FROM_BALANCERS: value}}}
+
+    for value, expected in (("", NODES_POLICY), (names.OWN_EXCLUSION_VALUE, ACCEPTED)):
+        admin.patch(path, label(value))
+        assert outcome(thief, "PATCH", path, label(None)) == expected
+    admin.patch(path, label(None))
+    assert (outcome(thief, "PATCH", path, label(names.OWN_EXCLUSION_VALUE)) == ACCEPTED) == (path == WORKER)
+
+
 def test_token_clears_its_condition_on_a_node_that_has_become_protected(thief, admin):
     path = "/api/v1/nodes/token-promoted"
     admin.create("/api/v1/nodes", {"metadata": {"name": "token-promoted", "labels": {ROLE: ""}}})

@@ -120,7 +120,7 @@ class GroupSpec(Spec):
     node_readiness_taints: Taints = Field(default_factory=lambda: list(DEFAULT_READINESS_TAINTS))
     """A node is not ready for pods while it has one of these taints. Defaults to Cilium's taint. Use `[]` for none."""
     node_taints: Taints = Field(default_factory=list)
-    """Taints kept on every node of the pool while its claim is ready."""
+    """Taints kept on every node of the pool, from its registration until its claim ends."""
     node_labels: Labels = Field(default_factory=dict)
     """Labels kept on every node of the pool."""
     wake_on_demand: WakeOnDemand | None = None
@@ -154,7 +154,8 @@ class GroupSpec(Spec):
     """Whether the Node object is kept or deleted when its machine is powered off.
 
     `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume or a node-local storage driver, or if that
-    cannot be checked. Use `Keep` if scripts suspend the machines. With `Delete`, a storage system may delete volumes.
+    cannot be checked. It also keeps the Node of a machine that suspends. Use `Keep` if scripts suspend the machines.
+    With `Delete`, a storage system may delete volumes.
     """
 
 

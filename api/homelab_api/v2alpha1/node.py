@@ -5,6 +5,7 @@ A slot has no field for the desired power state. The machine stays on while an a
 
 from __future__ import annotations
 
+import re
 from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
@@ -47,6 +48,9 @@ from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, ActivityCheck, Sleep, Sl
 
 Name = Annotated[str, Bounds(max_length=253)]
 
+_COMMAND_FIELDS: Final = ("command", "powerOff", "entity", "commandTopic", "offPayload")
+_SUSPENDS: Final = re.compile(r"(?i)suspend|hibernat|managedsave|rtcwake|/sys/power/state|(?:ctl |[-_./'])sleep(?:'|_)")
+"""Matches the `repr` of a command or request that suspends, but not `sleep 5`. A wrong match only keeps a Node."""
 _PHASE_OR_EMPTY: Final = OneOf(("", *SlotPhase))
 
 
@@ -342,7 +346,16 @@ class Node(TolerantObject):
         power = self.spec.power
         if power is not None and power.sleep is Sleep.KEEP_NODE:
             return True
-        return group is not None and group.spec.node_objects is NodeObjects.KEEP
+        policy = group.spec.node_objects if group else NodeObjects.AUTO
+        # A new Node gets another pod CIDR, which the network bridge of a resumed machine rejects.
+        return policy is NodeObjects.KEEP or (policy is NodeObjects.AUTO and self._may_suspend())
+
+    def _may_suspend(self) -> bool:
+        power, script = self.spec.power, self.spec.shutdown_pod_spec
+        steps = [settings for path, _, settings in (power.drivers() if power else ()) if ".shutdown." in path]
+        commands = [step.get(field) for step in steps for field in _COMMAND_FIELDS]
+        commands += [" ".join((*script.command, *script.args))] if script else []
+        return bool((power and power.sleep) or _SUSPENDS.search(repr(commands)))
 
     def keeps_node(self, group: Group | None) -> bool:
         """Return whether the core Node is kept, as configured or as last reported. Do not base a deletion on this."""

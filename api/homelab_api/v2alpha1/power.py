@@ -285,9 +285,9 @@ class Sleep(StrEnum):
     """What happens to the Node object of a machine that is suspended instead of powered off."""
 
     RESTART = "restart"
-    """The Node object is deleted as usual. On resume, the machine restarts its kubelet, which registers again."""
+    """The machine restarts its kubelet on resume. The Node object is kept, except with `nodeObjects: Delete`."""
     KEEP_NODE = "keepNode"
-    """The Node object is kept."""
+    """The Node object is always kept."""
 
 
 def _forces_off(path: str, relays: tuple[str, ...] = RELAY_DRIVERS) -> str:
@@ -338,9 +338,9 @@ class SlotPower(KubeModel):
     )
 
     sleep: Sleep | None = None
-    """Set if the shutdown suspends the machine.
+    """Set if the shutdown suspends or hibernates the machine. Its Node object is then kept.
 
-    Use `restart` if it restarts its kubelet on resume. Otherwise use `keepNode`, which keeps its Node object.
+    Use `restart` if it restarts its kubelet on resume. Otherwise use `keepNode`, which overrides `nodeObjects: Delete`.
     """
     ipmi: Annotated[JsonObject | None, _driver_schema("Ipmi")] = None
     """Power on and off through a BMC with IPMI."""

@@ -172,7 +172,7 @@ spec:
                 - key: node.cilium.io/agent-not-ready
                   effect: NoExecute
               nodeTaints:
-                description: Taints kept on every node of the pool while its claim is ready.
+                description: Taints kept on every node of the pool, from its registration until its claim ends.
                 type: array
                 items:
                   type: object
@@ -799,8 +799,10 @@ spec:
                   `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume or a node-local storage driver,
                   or if that
 
-                  cannot be checked. Use `Keep` if scripts suspend the machines. With `Delete`, a storage system
-                  may delete volumes.'
+                  cannot be checked. It also keeps the Node of a machine that suspends. Use `Keep` if scripts suspend
+                  the machines.
+
+                  With `Delete`, a storage system may delete volumes.'
                 type: string
                 enum:
                 - Auto

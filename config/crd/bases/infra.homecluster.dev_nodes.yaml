@@ -64,11 +64,12 @@ spec:
                 type: object
                 properties:
                   sleep:
-                    description: 'Set if the shutdown suspends the machine.
+                    description: 'Set if the shutdown suspends or hibernates the machine. Its Node object is then
+                      kept.
 
 
-                      Use `restart` if it restarts its kubelet on resume. Otherwise use `keepNode`, which keeps
-                      its Node object.'
+                      Use `restart` if it restarts its kubelet on resume. Otherwise use `keepNode`, which overrides
+                      `nodeObjects: Delete`.'
                     type: string
                     enum:
                     - restart

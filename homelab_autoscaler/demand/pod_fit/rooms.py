@@ -12,7 +12,7 @@ from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.demand.pod_fit.fit import Room, why_unfit
 from homelab_autoscaler.demand.pod_fit.needs import to_amount
 from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME
-from homelab_autoscaler.phase import has_foreign_cordon, observed_power
+from homelab_autoscaler.phase import has_lasting_cordon, labels_in_service, observed_power
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, DEFAULT_PODS, permanent_taints
 from homelab_autoscaler.slot.remembered_node import LABEL, RESOURCE, RememberedNode
@@ -133,7 +133,7 @@ def _expected_labels(slot: Node, group: Group, node: CoreNode | None, known: Rem
     return {
         **{f"beta.{key}": labels[key] for key in DEFAULT_LABELS},
         **labels,
-        **(node.metadata.labels if node else {}),
+        **(labels_in_service(node) if node else {}),
         **(known.running_labels if known else {}),
         **configured_metadata(slot, group).labels,
         names.LABEL_GROUP: group.name,
@@ -143,8 +143,8 @@ def _expected_labels(slot: Node, group: Group, node: CoreNode | None, known: Rem
 
 def _expected_taints(slot: Node, group: Group, node: CoreNode | None, known: RememberedNode | None) -> list[Taint]:
     taints = permanent_taints(group, [slot], known.taints if known else None)
-    if node is not None and has_foreign_cordon(node):
-        taints.append(CORDON)  # The readiness gate removes any other cordon.
+    if node is not None and has_lasting_cordon(node):
+        taints.append(CORDON)  # Any other cordon ends with the boot.
     return taints
 
 

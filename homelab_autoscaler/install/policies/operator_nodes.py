@@ -34,6 +34,10 @@ NODES_POLICY: Final = f"{MANAGER}-operator-nodes"
 _ROLES: Final = list(names.CONTROL_PLANE_LABELS)
 _AUTOSCALER_TAINTS: Final = [names.TAINT_TO_BE_DELETED, names.TAINT_DELETION_CANDIDATE]
 _OWN_KEY: Final = f"(key.startsWith('{names.GROUP}/') || key.startsWith('{fivespot.GROUP}/'))"
+_OWN_LABEL: Final = (
+    f"(key == '{names.LABEL_RECLAIM_AGENT}' || key == '{names.LABEL_EXCLUDE_FROM_BALANCERS}'"
+    f" && variables.oldLabels[key] == '{names.OWN_EXCLUSION_VALUE}')"
+)
 
 
 def nodes_policy(install: InstallNamespaces) -> Policy:
@@ -119,7 +123,7 @@ def _update_rules() -> dict[str, str]:
             f" == {conditions['new']}.filter(c, c.type != '{SUSPENDED}')"
         ),
         "the operator can remove only the labels that it has applied": (
-            f"variables.labels.all(key, key in variables.newLabels || key == '{names.LABEL_RECLAIM_AGENT}'"
+            f"variables.labels.all(key, key in variables.newLabels || {_OWN_LABEL}"
             f" || key in variables.appliedLabels && !{reserved_keys.LABELS.cel('key', 'variables.oldLabels[key]')})"
         ),
         f"the operator cannot set control plane roles or other {names.RESTRICTED_DOMAIN} labels": (
@@ -133,7 +137,7 @@ def _update_rules() -> dict[str, str]:
         ),
         "the node is protected, so the operator can only remove its own changes. See the Helm values under nodes": (
             f"!variables.isProtected || {keeps_provider_id}"
-            f" && variables.labels.all(key, !(key in variables.newLabels) && key == '{names.LABEL_RECLAIM_AGENT}')"
+            f" && variables.labels.all(key, !(key in variables.newLabels) && {_OWN_LABEL})"
             f" && variables.annotations.all(key, !(key in variables.newAnnotations) && {_OWN_KEY})"
             f" && variables.addedTaints.size() == 0 && variables.removedTaints.all(key, {is_own_taint})"
             f" && ({cordoned['old']} == {cordoned['new']} || {cordoned['old']}"

@@ -14,7 +14,7 @@ from homelab_api.meta import format_time
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.node.applied import applied_keys
-from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.phase import has_lasting_cordon, labels_in_service
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import (
     DRIVER,
@@ -146,7 +146,7 @@ def _is_reduced(name: str, remembered: str, resources: dict[str, str]) -> bool:
 def _node_labels(snapshot: SlotSnapshot, node: CoreNode) -> dict[str, str]:
     """Return the Node's labels that do not come from a spec."""
     from_spec = applied_keys(node, "labels") | configured_metadata(snapshot.slot, snapshot.group).labels.keys()
-    return {key: value for key, value in node.metadata.labels.items() if key not in from_spec}
+    return {key: value for key, value in labels_in_service(node).items() if key not in from_spec}
 
 
 def _held_labels(old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode) -> dict[str, str]:
@@ -157,7 +157,7 @@ def _held_labels(old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode) ->
     """
     is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
     is_down = not is_starting and (snapshot.power is not PowerState.ON or node.spec.unschedulable)
-    is_stopping = is_down and not node.status_unknown and node.spec.unschedulable and not has_foreign_cordon(node)
+    is_stopping = is_down and not node.status_unknown and node.spec.unschedulable and not has_lasting_cordon(node)
     configured = configured_metadata(snapshot.slot, snapshot.group).labels
 
     def is_held(key: str, value: str) -> bool:

@@ -21,6 +21,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import applied_keys
 from homelab_autoscaler.lifecycle.node.features import with_features
 from homelab_autoscaler.lifecycle.node.identity import reported_identity
+from homelab_autoscaler.phase import labels_in_service
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import (
@@ -50,7 +51,8 @@ def restore_patch(snapshot: SlotSnapshot) -> JsonObject:
     if node.uid == record.uid or _was_restored(node):
         return {}
     record = _without_spec_keys(record, snapshot, node, set())
-    labels = {key: value for key, value in record.labels.items() if key not in node.metadata.labels}
+    existing = labels_in_service(node)
+    labels = {key: value for key, value in record.labels.items() if key not in existing}
     if node.name != record.name:  # Only the name is authenticated. Any kubelet can report the recorded IDs.
         labels = {key: value for key, value in labels.items() if not is_in_kubernetes_domain(key)}
     annotations = {key: value for key, value in record.annotations.items() if key not in node.metadata.annotations}
@@ -164,7 +166,7 @@ def _record_of(
 ) -> RememberedNode:
     """Build the record of a Node. `old` is the last record of the same machine, which may be of an earlier Node."""
     previous = old if old is not None and old.uid == node.uid else RememberedNode()
-    labels, annotations = node.metadata.labels, dict(node.metadata.annotations)
+    labels, annotations = labels_in_service(node), dict(node.metadata.annotations)
     if names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR in annotations:
         annotations.pop(names.ANNOTATION_SCALE_DOWN_DISABLED, None)
     # A taint stays on the Node when it is removed from the spec. It must not be mistaken for a user's taint then.

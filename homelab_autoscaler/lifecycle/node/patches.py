@@ -18,6 +18,7 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle.node.applied import metadata_changes
 from homelab_autoscaler.phase import (
     has_foreign_cordon,
+    has_own_exclusion,
     is_being_scaled_down,
     is_cordoned_by_operator,
     is_powered_off_taint,
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 _LIFECYCLE_TAINTS: Final = frozenset({names.TAINT_DRAINING, names.TAINT_RECLAIMED, names.TAINT_RETURNING})
 _OWN_TAINTS: Final = _LIFECYCLE_TAINTS | {names.TAINT_ON_DEMAND}
 _ALWAYS_REMOVABLE: Final = {
-    "labels": {names.LABEL_RECLAIM_AGENT},
+    "labels": {names.LABEL_RECLAIM_AGENT, names.LABEL_EXCLUDE_FROM_BALANCERS},
     "annotations": {
         names.ANNOTATION_CORDONED_BY,
         names.ANNOTATION_AGENT_ENABLED_BY,
@@ -60,14 +61,22 @@ def labels_and_provider_id_patch(node: CoreNode, slot: Node, group: Group | None
     return patch
 
 
+def is_joining(node: CoreNode, slot: Node) -> bool:
+    """Return whether the Node has registered since its slot was created, and Kubernetes still keeps pods off it."""
+    registered_at, created_at = node.metadata.creation_timestamp, slot.metadata.creation_timestamp
+    is_newer = registered_at is not None and created_at is not None and registered_at >= created_at
+    return is_newer and any(taint.key == names.TAINT_NOT_READY for taint in node.spec.taints)
+
+
 def drift_patch(node: CoreNode, slot: Node, group: Group | None, claim: NodeClaim | None) -> JsonObject:
     """Return a patch that makes the Node's labels, annotations and taints match the specs.
 
-    A taint can evict pods, so taints are only restored while `claim` is ready. A readiness taint is never restored,
-    because it would make the Node unusable.
+    A taint can evict pods, so a running machine gets taints only while `claim` is booting or ready. A readiness taint
+    is never restored, because it would make the Node unusable.
     """
     patch = _without_empty({"metadata": metadata_changes(node, slot, group)})
-    if group is None or claim is None or claim.phase is not ClaimPhase.READY or not claim.wants_machine:
+    is_claimed = claim is not None and claim.wants_machine and claim.phase in {ClaimPhase.BOOTING, ClaimPhase.READY}
+    if group is None or not (is_claimed or is_joining(node, slot) or has_powered_off_taint(node)):
         return patch
     readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
     desired = (t for t in configured_metadata(slot, group).taints if (t.key, t.effect) not in readiness_taints)
@@ -157,7 +166,23 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     metadata = _slot_metadata(node, slot, group)
     if annotations:
         metadata["annotations"] = metadata.get("annotations", {}) | annotations
-    return _without_empty({"metadata": metadata, "spec": spec})
+    return _with_exclusion_removed(node, _without_empty({"metadata": metadata, "spec": spec}))
+
+
+def with_exclusion(node: CoreNode, patch: JsonObject) -> JsonObject:
+    """Add the label that makes load balancers move their addresses off the Node, unless the Node has it."""
+    is_labelled = names.LABEL_EXCLUDE_FROM_BALANCERS in node.metadata.labels
+    return patch if is_labelled else _with_exclusion_value(patch, names.OWN_EXCLUSION_VALUE)
+
+
+def _with_exclusion_removed(node: CoreNode, patch: JsonObject) -> JsonObject:
+    return _with_exclusion_value(patch, None) if has_own_exclusion(node) else patch
+
+
+def _with_exclusion_value(patch: JsonObject, value: str | None) -> JsonObject:
+    metadata = patch.get("metadata", {})
+    labels = metadata.get("labels", {}) | {names.LABEL_EXCLUDE_FROM_BALANCERS: value}
+    return patch | {"metadata": metadata | {"labels": labels}}
 
 
 def _without_empty(sections: JsonObject) -> JsonObject:
@@ -210,7 +235,7 @@ def drain_patch_with_fallbacks(node: CoreNode, since: datetime) -> list[JsonObje
 
 
 def undrain_patch(node: CoreNode) -> JsonObject:
-    """Return a patch that reverts `drain_patch`."""
+    """Return a patch that reverts `drain_patch` and `with_exclusion`."""
     patch: JsonObject = {}
     spec: JsonObject = {}
     if is_cordoned_by_operator(node):
@@ -220,7 +245,7 @@ def undrain_patch(node: CoreNode) -> JsonObject:
     other_taints = [taint for taint in node.spec.taints if taint.key != names.TAINT_DRAINING]
     if other_taints != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in other_taints]
-    return _without_empty({**patch, "spec": spec})
+    return _with_exclusion_removed(node, _without_empty({**patch, "spec": spec}))
 
 
 def has_grace_cordon(node: CoreNode | None) -> bool:
@@ -324,7 +349,7 @@ def powered_on_patch(node: CoreNode) -> JsonObject:
 
 
 def has_drain_changes(node: CoreNode | None) -> bool:
-    """Return whether the Node has the operator's cordon or draining taint."""
+    """Return whether the Node has the operator's cordon, draining taint or exclusion label."""
     return node is not None and bool(undrain_patch(node))
 
 

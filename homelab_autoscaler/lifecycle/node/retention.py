@@ -217,7 +217,7 @@ def _configured_reason(snapshot: SlotSnapshot) -> tuple[str, str] | None:
     if _policy(snapshot) is NodeObjects.KEEP:
         return "PoolSetting", "the Group sets nodeObjects: Keep"
     if snapshot.slot.always_keeps_node(snapshot.group):
-        return "Sleep", "the slot sets power.sleep: keepNode"
+        return "Sleep", "the shutdown suspends the machine"
     return None
 
 

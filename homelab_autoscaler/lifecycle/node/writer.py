@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode
-from homelab_autoscaler.lifecycle.node.patches import own_removals, undrain_patch
+from homelab_autoscaler.lifecycle.node.patches import own_removals, undrain_patch, with_exclusion
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, StrategicMergePatch
 
 if TYPE_CHECKING:
@@ -76,6 +76,19 @@ class NodeWriter:
             if not error.status:  # There was no HTTP response.
                 raise
             return node, error
+
+    def try_cordon(self, node: CoreNode, patch: JsonObject) -> tuple[CoreNode, ApiError | None]:
+        """Like `try_apply`, but also exclude the Node from load balancers, unless that is denied."""
+        labelled = with_exclusion(node, patch)
+        node, error = self.try_apply(node, labelled)
+        return self.try_apply(node, patch) if error and error.refused and labelled != patch else (node, error)
+
+    def cordon(self, node: CoreNode, patch: JsonObject) -> CoreNode:
+        """Like `try_cordon`, but raise the error."""
+        node, error = self.try_cordon(node, patch)
+        if error is not None:
+            raise error
+        return node
 
     def uncordon(self, name: str) -> ApiError | None:
         """Read the Node and remove the operator's cordon and draining taint. Return the API error, if any.

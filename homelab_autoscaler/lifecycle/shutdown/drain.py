@@ -116,7 +116,7 @@ class ShutdownDrainer:
         """Try to cordon a Node that is not being drained, but whose machine may receive a power-off command."""
         is_foreign = snapshot.is_reclaimed or snapshot.namespace_conflict or snapshot.identity.wrong_machine_message
         if snapshot.node is not None and snapshot.freeze is None and not is_foreign:
-            self._nodes.try_apply(snapshot.node, cordon_patch(snapshot.node, "drain"))
+            self._nodes.try_cordon(snapshot.node, cordon_patch(snapshot.node, "drain"))
 
     def is_force_due(self, snapshot: SlotSnapshot) -> bool:
         """Return whether the drain must be forced now. The caller records that in `ShutdownRecord.drain_forced_at`."""
@@ -281,7 +281,7 @@ class ShutdownDrainer:
         was_uncordoned = was_uncordoned_during_drain(node)
         first_error: ApiError | None = None
         for patch in drain_patch_with_fallbacks(node, started_at):
-            node, error = self._nodes.try_apply(node, patch)
+            node, error = self._nodes.try_cordon(node, patch)
             if error is None:
                 if was_uncordoned and node.spec.unschedulable:
                     message = f"node {node.name} was uncordoned during its drain, so the operator cordoned it again"

@@ -15,7 +15,7 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -110,7 +110,7 @@ def node_unusable(node: CoreNode, problem: str) -> Condition:
     if node.deleting:
         fix = "let the deletion of the Node finish, then restart the kubelet"
     elif has_foreign_cordon(node):
-        fix = f"run `kubectl uncordon {node.name}`"
+        fix = f"run `kubectl uncordon {node.name}`" if has_lasting_cordon(node) else "wait for Talos to reboot"
     else:
         fix = f"find out why the taint has not been removed: `kubectl describe node {node.name}`"
     message = (

@@ -19,7 +19,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.provider.state.store import ObjectKey, OverlayStore, WatchPosition, key_of
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.runtime.client.objects import is_older
@@ -325,7 +325,7 @@ def _is_equivalent_node(before: CoreNode, after: CoreNode) -> bool:
         and before.spec == after.spec
         and before.metadata.labels == after.metadata.labels
         and before.deleting == after.deleting
-        and has_foreign_cordon(before) == has_foreign_cordon(after)
+        and has_lasting_cordon(before) == has_lasting_cordon(after)
         and before.status.capacity == after.status.capacity
         and before.status.allocatable == after.status.allocatable
         and _readiness(before) == _readiness(after)

@@ -27,7 +27,7 @@ from homelab_autoscaler.claim.ranking import (
     slot_rank,
 )
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.phase import find_owning_claim, has_foreign_cordon, observed_power
+from homelab_autoscaler.phase import find_owning_claim, has_lasting_cordon, observed_power
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
 from homelab_autoscaler.slot.device_conflicts import find_lost_device
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
@@ -366,7 +366,7 @@ def is_reused_node_starting(claim: NodeClaim, node: CoreNode | None) -> bool:
         return False
     if observed_power(node) is PowerState.OFF:
         return True
-    return claim.phase is ClaimPhase.BOOTING and not has_foreign_cordon(node)
+    return claim.phase is ClaimPhase.BOOTING and not has_lasting_cordon(node)
 
 
 def is_node_ready_or_new(claim: NodeClaim, node: CoreNode | None) -> bool:

@@ -51,6 +51,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     shed_drain_timeout,
 )
 from homelab_autoscaler.lifecycle.status.display_status import display_status
+from homelab_autoscaler.phase import is_cordoned_by_talos
 from homelab_autoscaler.schedule.slot_schedule import has_grace_period
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut
@@ -389,7 +390,7 @@ def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: Com
             invalid = snapshot.unreadable_requester or slot
             noun = "slot" if invalid is slot else invalid.resource.kind
             yield Action(f"Correct the {noun}", commands.kubectl_on("edit", invalid))
-        case DisplayStatus.CORDONED if not has_grace_cordon(snapshot.node):
+        case DisplayStatus.CORDONED if not (has_grace_cordon(snapshot.node) or is_cordoned_by_talos(snapshot.node)):
             yield Action("Let the node accept pods again", commands.kubectl("uncordon", node_name))
         case DisplayStatus.NOT_READY | DisplayStatus.PENDING if snapshot.node and snapshot.is_kubelet_running:
             yield Action("Inspect the node", commands.kubectl("describe", "node", node_name))

@@ -200,7 +200,7 @@ def test_pending_pod_resumes_a_suspended_machine(sleep, init, pool, installation
 
     assert boot_id(guest) == guest.node()["status"]["nodeInfo"]["bootID"] == boot
     assert (guest.run("pidof kubelet") == kubelet) == (sleep == "keepNode")
-    assert (uid(guest.node()) == node) == (sleep == "keepNode")
+    assert uid(guest.node()) == node
     # The guest has no NTP. It reads the time from its hardware clock, in whole seconds, at each boot and resume.
     assert time.time() - 5 < float(guest.run("date +%s.%N")) < time.time() + 5
     lease = cluster.get(f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{guest.name}")

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 from virtual.cluster import NAMESPACE
+from virtual.pending_pods import create_pending_pod
 from virtual.queries import is_off_and_idle, job_commands, operator_writes_to
 from virtual.stalling import memory_controller_stalled
 
@@ -84,7 +85,7 @@ def test_drift_is_reverted_and_dropped_keys_are_removed(cluster, state):
     assert job_commands(cluster) == ["on"]
 
 
-def test_taints_are_restored_only_while_the_claim_is_ready(cluster):
+def test_taints_are_not_restored_after_the_claim_is_released(cluster):
     def taints():
         return [taint.to_json() for taint in cluster.node().spec.taints if "/" not in taint.key]
 
@@ -220,3 +221,15 @@ def test_capacity_mismatch_is_reported_once_and_only_above_five_percent(cluster)
     cluster.run(1)
     assert mismatch() is None
     assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.parametrize("is_claimed", [True, False])
+def test_new_node_has_its_taints_before_it_accepts_pods(cluster, is_claimed):
+    cluster.apply_group(nodeTaints=[{"key": "gpu", "effect": "NoSchedule"}])
+    cluster.add_machine(boot_seconds=3, on=not is_claimed)
+    create_pending_pod(cluster.client, "p")
+    if is_claimed:
+        cluster.create_claim()
+    cluster.run(15)
+    assert "gpu" in [taint.key for taint in cluster.node().spec.taints]
+    assert [pod.spec.node_name for pod in cluster.pods() if pod.name == "p"] == [""]

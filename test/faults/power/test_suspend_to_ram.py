@@ -172,18 +172,19 @@ def suspended_status(cluster):
     return found.status if found else None
 
 
-@pytest.fixture(params=["keepNode", "restart"])
+@pytest.fixture(params=[("restart", "Auto"), ("restart", "Delete"), ("keepNode", "Delete")], ids=str)
 def sleep_mode_cluster(cluster, request):
-    """A cluster that deletes Node objects, with one Redfish machine whose slot sets `power.sleep`."""
-    restarts = request.param == "restart"
+    """A cluster with one Redfish machine whose slot sets `power.sleep`."""
+    sleep, node_objects = request.param
+    cluster.apply_group(nodeObjects=node_objects)
     cluster.add_machine(
-        slot=redfish_slot_spec("m", sleep=request.param),
+        slot=redfish_slot_spec("m", sleep=sleep),
         boot_seconds=5,
         stop_seconds=3,
         suspends=True,
-        restarts_kubelet=restarts,
+        restarts_kubelet=sleep == "restart",
     )
-    cluster.keeps_node = not restarts
+    cluster.keeps_node = request.param != ("restart", "Delete")
     return cluster
 
 
@@ -227,6 +228,7 @@ def test_sleep_mode_with_forced_power_off_is_rejected(cluster, place):
 
 
 def test_claim_fails_with_hint_if_kubelet_does_not_restart_on_resume(cluster):
+    cluster.apply_group(nodeObjects="Delete")
     cluster.add_machine(slot=redfish_slot_spec("m", sleep="restart"), boot_seconds=5, suspends=True)
     claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
@@ -234,3 +236,21 @@ def test_claim_fails_with_hint_if_kubelet_does_not_restart_on_resume(cluster):
     second = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(second) == "failed", within=900)
     assert "must restart its kubelet when it wakes" in cluster.refetch(second).status.message
+
+
+@pytest.mark.parametrize(
+    ("shutdown", "is_kept"),
+    [
+        ({"ssh": {"command": "sudo -n systemctl hibernate"}}, True),
+        ({"sequence": [{"ssh": {"command": "qm suspend 100 --todisk", "otherHost": True}}]}, True),
+        ({"http": {"powerOff": {"path": "/sleep"}}}, True),
+        ({"ssh": {"command": "/bin/sleep 5; poweroff", "host": "suspend"}}, False),
+        ("ssh m systemctl suspend", True),
+        ("ssh m poweroff; sleep 30", False),
+    ],
+)
+def test_node_is_kept_if_the_command_suspends_although_sleep_is_not_set(shutdown, is_kept):
+    script = {"shutdownPodSpec": {"image": "i", "args": [shutdown]}}
+    spec = script if isinstance(shutdown, str) else {"power": {"shutdown": shutdown}}
+    slot = Node.from_json({"metadata": {"name": "m"}, "spec": {"kubernetesNodeName": "m", **spec}})
+    assert slot.keeps_node(None) == is_kept

@@ -235,13 +235,13 @@ def test_object_names_in_manifests_match_defaults_in_code():
     assert defaults["webhook_configuration"] == handlers.WEBHOOK_CONFIGURATION_NAME == WEBHOOK_CONFIGURATION
 
 
-def test_webhook_covers_only_create_and_update_of_own_crds_and_fails_open():
+def test_webhook_covers_only_create_and_update_of_own_crds_and_nodes_and_fails_open():
     configuration = find_manifest("ValidatingWebhookConfiguration", MANAGER, "webhook")
     for webhook in configuration["webhooks"]:
         (rule,) = webhook["rules"]
         (resource,) = rule["resources"]
         (group,) = rule["apiGroups"]
-        assert f"{resource}.{group}" in CRD_RESOURCES
+        assert f"{resource}.{group}" in {*CRD_RESOURCES, "nodes."}
         assert set(rule["operations"]) <= {"CREATE", "UPDATE"}
         assert (webhook["failurePolicy"], webhook["sideEffects"]) == ("Ignore", "None")
         assert webhook["timeoutSeconds"] <= 5

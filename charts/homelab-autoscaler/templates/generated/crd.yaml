@@ -301,7 +301,8 @@ spec:
                     Whether the Node object is kept or deleted when its machine is powered off.
 
                     `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume or a node-local storage driver, or if that
-                    cannot be checked. Use `Keep` if scripts suspend the machines. With `Delete`, a storage system may delete volumes.
+                    cannot be checked. It also keeps the Node of a machine that suspends. Use `Keep` if scripts suspend the machines.
+                    With `Delete`, a storage system may delete volumes.
                   enum:
                     - Auto
                     - Keep
@@ -356,7 +357,7 @@ spec:
                     - effect
                   x-kubernetes-list-type: map
                 nodeTaints:
-                  description: 'Taints kept on every node of the pool while its claim is ready.'
+                  description: 'Taints kept on every node of the pool, from its registration until its claim ends.'
                   items:
                     properties:
                       effect:
@@ -4202,9 +4203,9 @@ spec:
                           rule: '!(has(self.http) && (has(self.http.offEffect) && self.http.offEffect == ''cutPower'')) || (has(self.http.cutRunning) && self.http.cutRunning)'
                     sleep:
                       description: |-
-                        Set if the shutdown suspends the machine.
+                        Set if the shutdown suspends or hibernates the machine. Its Node object is then kept.
 
-                        Use `restart` if it restarts its kubelet on resume. Otherwise use `keepNode`, which keeps its Node object.
+                        Use `restart` if it restarts its kubelet on resume. Otherwise use `keepNode`, which overrides `nodeObjects: Delete`.
                       enum:
                         - restart
                         - keepNode

@@ -214,3 +214,33 @@ webhooks:
         scope: Namespaced
     sideEffects: None
     timeoutSeconds: 3
+  - admissionReviewVersions:
+      - v1
+    clientConfig:
+      service:
+        name: homelab-autoscaler-webhook
+        namespace: '{{ .Release.Namespace }}'
+        path: /wait-for-taints
+        port: 443
+    failurePolicy: Ignore
+    matchConditions:
+      - expression: '[oldObject, object].map(node, has(node.spec.taints) && node.spec.taints.exists(taint, taint.key == "node.kubernetes.io/not-ready" && taint.effect == "NoSchedule")) == [true, false]'
+        name: removes-the-not-ready-taint
+    matchPolicy: Equivalent
+    name: node-taints.infra.homecluster.dev
+    objectSelector:
+      matchExpressions:
+        - key: node-role.kubernetes.io/control-plane
+          operator: DoesNotExist
+    rules:
+      - apiGroups:
+          - ''
+        apiVersions:
+          - v1
+        operations:
+          - UPDATE
+        resources:
+          - nodes
+        scope: Cluster
+    sideEffects: None
+    timeoutSeconds: 5

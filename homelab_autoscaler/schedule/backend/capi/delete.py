@@ -81,7 +81,7 @@ def _cordon(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: date
     if objects.node is None:
         return ""
     patch = with_uid_annotation(objects.node, scheduled_machine, drain_patch(objects.node, now))
-    node, denial = objects.location.cluster.node_writer.try_apply(objects.node, patch)
+    node, denial = objects.location.cluster.node_writer.try_cordon(objects.node, patch)
     if is_unschedulable(node):
         return ""
     return f"cordon failed: {denial.message if denial else 'a webhook or another controller reverts it'}"

@@ -205,7 +205,7 @@ def schedule_cleanup_patch(node: CoreNode, machine: ScheduledMachine) -> JsonObj
         spec["taints"] = [taint.to_json() for taint in remaining]
     removed = dict.fromkeys((ANNOTATION_MACHINE_UID, ANNOTATION_APPLIED_TAINTS))  # A None value deletes the key.
     annotations = {**patch.get("metadata", {}).get("annotations", {}), **removed}
-    return {"metadata": {"annotations": annotations}, **({"spec": spec} if spec else {})}
+    return {"metadata": patch.get("metadata", {}) | {"annotations": annotations}, **({"spec": spec} if spec else {})}
 
 
 class NodeSyncer:

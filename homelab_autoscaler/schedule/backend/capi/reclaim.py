@@ -164,7 +164,7 @@ class CapiReclaimer:
                 node = location.cluster.agent_config.remove(node)
             with steps.attempt(Step.CORDON):
                 patch = with_uid_annotation(node, scheduled_machine, reclaim_patch(node, "NoSchedule"))
-                node = location.cluster.node_writer.apply(node, patch)
+                node = location.cluster.node_writer.cordon(node, patch)
             with steps.attempt(Step.DELETE_PODS):
                 location.cluster.evictor.eject(
                     node, keep=location.cluster.protection.is_own_pod, force_after=self._force_after

@@ -167,6 +167,9 @@ class NoStaleLocksOrCordons(Monitor):
             is_ready = any(requests_machine(claim) and phase(claim) == "ready" for claim in state.claims(name))
             if node is not None and is_ready and names.ANNOTATION_CORDONED_BY in annotations(node):
                 yield f"node {node['metadata']['name']} is ready but still has the operator's cordon"
+            labels = node["metadata"].get("labels", {}) if node else {}
+            if is_ready and labels.get(names.LABEL_EXCLUDE_FROM_BALANCERS) == names.OWN_EXCLUSION_VALUE:
+                yield f"slot {name} is ready but its node is still excluded from load balancers"
 
     def _overdue(self, name: str, slot: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
         expires = lock_expiry(slot)

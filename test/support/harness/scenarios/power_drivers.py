@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from harness.scenarios.lifecycle import Scenario, boot, boot_and_shut_down, suspend, wait_until_asleep, wait_until_off
+from harness.scenarios.lifecycle import Scenario, boot, boot_and_shut_down, suspend, wait_until_asleep
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -38,23 +38,22 @@ def manual_wake(pool: VirtualPool, machine: str) -> None:
 
 
 def _sleep_scenarios(sleep_mode: str) -> tuple[Scenario, ...]:
-    wait_for_end = wait_until_asleep if sleep_mode == "keepNode" else wait_until_off
-
     def boot_and_sleep(pool: PoolClient, machine: str) -> None:
         boot_and_shut_down(pool, machine)
-        wait_for_end(pool, machine)
+        wait_until_asleep(pool, machine)
 
     scenario = partial(
         Scenario,
         variant=sleep_mode,
+        wait_for_end=wait_until_asleep,
         slot={"driver": "redfish", "power": {"sleep": sleep_mode}},
         machine={"suspends": True, "restarts_kubelet": sleep_mode == "restart"},
         virtual_only=True,
     )
     return (
-        scenario(wake_and_sleep, before=boot_and_sleep, wait_for_end=wait_for_end),
-        scenario(unexpected_sleep, before=boot, wait_for_end=wait_until_asleep),
-        scenario(manual_wake, before=boot_and_sleep, wait_for_end=wait_for_end),
+        scenario(wake_and_sleep, before=boot_and_sleep),
+        scenario(unexpected_sleep, before=boot),
+        scenario(manual_wake, before=boot_and_sleep),
     )
 
 
