@@ -76,6 +76,7 @@ def assert_pod_runs_after_the_next_boot(cluster, within=15):
     cluster.run(5)
     assert (cluster.commands(), [job.name for job in cluster.jobs() if not job.finished]) == (ONE_POWER_CYCLE, [])
     assert not {"JobDeleted", "NoMachineToWake"} & set(cluster.reasons())
+    assert "node.kubernetes.io/exclude-from-external-load-balancers" not in cluster.node().metadata.labels
 
 
 @pytest.mark.parametrize("crashes", [False, pytest.param(True, marks=exhaustive)])

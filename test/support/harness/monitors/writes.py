@@ -106,6 +106,8 @@ class ForeignMetadataPreserved(Monitor):
                 else set()
             )
             removable = scale_down_keys | {*_RECLAIM_REQUEST, names.LABEL_RECLAIM_AGENT, *applied}
+            if previous.get(names.LABEL_EXCLUDE_FROM_BALANCERS) == names.OWN_EXCLUSION_VALUE:
+                removable.add(names.LABEL_EXCLUDE_FROM_BALANCERS)
             foreign = [key for key in removed if not key.startswith(_OUR_PREFIXES) and key not in removable]
             if foreign:
                 yield f"{field} {foreign} of {entry.kind} {entry.name} removed"
