@@ -142,7 +142,7 @@ class Settings(BaseModel):
     node_detach_wait: Seconds = 390.0  # Longer than the six minutes after which Kubernetes force-detaches volumes.
     """How long to keep a powered-off Node that has volumes attached."""
     heartbeat_timeout: Seconds = 40.0
-    """Time without a kubelet Lease renewal until the heartbeat counts as missing."""
+    """Time without a Lease renewal until the heartbeat is missing. Match the kubelet's nodeLeaseDurationSeconds."""
     shutdown_pause: Seconds = 1800.0
     """Pause after `--max-attempts` failed shutdowns."""
     flapping_limit: Annotated[Count, COMMON] = 6

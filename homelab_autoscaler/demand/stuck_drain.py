@@ -60,7 +60,7 @@ def find_stuck_drain(usage: Usage, slot: Node, claim: NodeClaim) -> StuckDrain |
         is_new, grace_ends_at = (pod.state.scheduled_at or now) > released_at, pod.metadata.deletion_timestamp
         if pod.ended or not is_workload(pod) or (is_new and is_ignored(pod, group)):
             continue
-        if usage.awaits_replacement(slot, pod) and not is_new:
+        if usage.awaits_replacement(pod) and not is_new:
             return None
         if is_new or grace_ends_at is None:  # To evict the same workload again and again is no progress.
             remaining.append(pod)

@@ -118,9 +118,9 @@ class Usage:
         unplaced = self._find_unplaced(pods, slot.spec.kubernetes_node_name) if pods else ()
         return {pod.uid for pod in pods} - {entry.pod.uid for entry in unplaced}
 
-    def awaits_replacement(self, slot: Node, pod: PodSummary) -> bool:
-        """Return whether the current drain has just used up the pod's PodDisruptionBudget by evicting another pod."""
-        started_at = self._drain_start(slot)
+    def awaits_replacement(self, pod: PodSummary) -> bool:
+        """Return whether a drain of any machine has just used up the pod's PodDisruptionBudget."""
+        started_at = self._first_drain_start
         return started_at is not None and any(
             started_at - _CLOCK_SKEW <= at and abs(self.now - at) < _REPLACEMENT_TIMEOUT
             for budget in self._budgets_of(pod)
@@ -138,7 +138,7 @@ class Usage:
             for budget in self._budgets_of(pod):
                 if not (self._is_replaced(slot, pod) and self._may_wait_for_replacements(slot)):
                     together[budget.uid] += 1
-                elif not self.awaits_replacement(slot, pod):
+                elif not self.awaits_replacement(pod):
                     in_turn.add(budget.uid)
         return together + Counter(in_turn)
 
@@ -157,6 +157,10 @@ class Usage:
         timeouts += [group.spec.drain.timeout, ShutdownRecord.read(slot).drain_timeout if started_at else None]
         deadline = (started_at or self.now) + min(entry for entry in timeouts if entry is not None)
         return group.spec.drain.on_timeout is OnDrainTimeout.WAIT or self.now < deadline
+
+    @cached_property
+    def _first_drain_start(self) -> datetime | None:
+        return min(filter(None, map(self._drain_start, self.view.all(Node))), default=None)
 
     def _drain_start(self, slot: Node) -> datetime | None:
         record = ShutdownRecord.read(slot)

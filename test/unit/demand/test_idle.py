@@ -23,6 +23,7 @@ from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 SAFE = names.ANNOTATION_SAFE_TO_EVICT
@@ -92,6 +93,14 @@ def annotated(key, value, **fields):
 def pdb(allowed, name="pdb", app="web", metadata=None):
     spec = {"selector": {"matchLabels": {"app": app}}}
     return make(PodDisruptionBudget, name, metadata, spec=spec, status={"disruptionsAllowed": allowed})
+
+
+def exhausted_by_other_drain(minutes):
+    """Machine "busy" has been draining for ten minutes, and the budget has allowed no eviction for `minutes`."""
+    record = ShutdownRecord(drain_started_at=NOW - timedelta(minutes=10))
+    condition = {"type": "DisruptionAllowed", "status": "False", "lastTransitionTime": ago(minutes)}
+    budget = make(PodDisruptionBudget, "pdb", spec={"selector": {}}, status={"conditions": [condition]})
+    return [pod(), budget, slot("busy", annotations=record.to_annotation())]
 
 
 def unreadable_pdb():
@@ -193,6 +202,7 @@ RELEASED = {
     "ignored pod that is nominated": [pending("m"), ignoring()],
     "anti-affinity that the other node satisfies": [pod(affinity=anti_affinity())],
     "PDB that allows one eviction at a time": [pod("a"), pod("b"), pdb(1)],
+    "PDB that another drain has just used": exhausted_by_other_drain(1),
     "PDB of other pods": [pod(), pdb(0, app="db"), pdb(0, "elsewhere", metadata={"namespace": "other"})],
     "other machine stays on": [pod(), slot("other"), claim("other", "Manual")],
     "pod that is older than the last release": [pod(), moved(20)],
@@ -245,6 +255,7 @@ KEPT = {
     "local volume": (local_volume(), NO_ROOM),
     "PDB of pods that may stay pending": ([pod("a", priority=-11), pod("b"), pdb(1)], 'PodDisruptionBudget "pdb"'),
     "PDB on a paused slot": ([pod("a"), pod("b"), pdb(1), slot("m", paused=True)], "PodDisruptionBudget"),
+    "PDB whose replacement is overdue": (exhausted_by_other_drain(6), "PodDisruptionBudget"),
     "PDB with an old status": ([pod(), pdb(1, metadata={"generation": 2})], "PodDisruptionBudget"),
     "PDB that cannot be read": ([pod(), unreadable_pdb()], "PodDisruptionBudget"),
     "two PDBs": ([pod(), pdb(1), pdb(1, "second")], "several PodDisruptionBudgets"),
