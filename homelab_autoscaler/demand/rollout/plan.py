@@ -35,6 +35,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.trigger import Trigger
     from homelab_autoscaler.settings import Settings
 
+MIN_ROLLOUT_TIME: Final = timedelta(minutes=5)
+"""Helm's default timeout. Helm needs all workloads of a release to be ready together, and others may take longer."""
 _MIN_AVAILABLE_TIME: Final = timedelta(seconds=30)
 """Helm and Flux poll, and must see that the rollout has ended before the machine's pod becomes unavailable again."""
 _DAY: Final = timedelta(days=1)
@@ -198,7 +200,7 @@ class RolloutPlanner:
         entry = replace(entry, since=min(entry.since, now), available_since=available_since)
         times = (
             ends_at(entry, inputs.slot, inputs.claims, inputs.node),
-            available_since and available_since + _MIN_AVAILABLE_TIME,
+            available_since and max(available_since + _MIN_AVAILABLE_TIME, entry.since + MIN_ROLLOUT_TIME),
         )
         end = min(filter(None, times), default=None)
         if end is not None and end <= now:

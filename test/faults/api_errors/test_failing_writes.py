@@ -102,4 +102,4 @@ def test_rollout_that_cannot_be_recorded(cluster):
     agent.set_image("v2")
     expect_backoff(cluster, RequestPattern("PATCH", r".*/nodes/m"), INTERNAL_ERROR)
     assert_reported(cluster, cluster.get(Group, "pool"))
-    cluster.until("the wake has ended", lambda: job_commands(cluster) == ["off", "on", "off"], within=300, step=5)
+    cluster.until("the wake has ended", lambda: job_commands(cluster) == ["off", "on", "off"], within=400, step=5)

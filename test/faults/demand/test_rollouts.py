@@ -46,7 +46,7 @@ def sleeping_pool(cluster, machines="m", pool=ON_DEMAND, *, graceful=False, **da
     return agent
 
 
-def wait_until_off(cluster, within=300):
+def wait_until_off(cluster, within=400):
     seconds = cluster.until("off", lambda: not any(claim.active for claim in cluster.claims()), within, step=5)
     cluster.run(15)
     return seconds
@@ -74,16 +74,16 @@ def create_replica_set(cluster, name="app", **spec):
 
 
 @pytest.mark.slow
-def test_upgrade_wakes_all_machines_and_releases_none_before_it_has_been_available_for_30_s(cluster):
+def test_upgrade_wakes_all_machines_and_releases_none_before_the_timeout_of_helm(cluster):
     agent = sleeping_pool(cluster, "ab", graceful=True)
     cluster.apply_group(bootSpacing="1m", maxSize=1)
     agent.set_image("v2")
-    cluster.until("rolled out", agent.is_rolled_out, within=150)
+    seconds = cluster.until("rolled out", agent.is_rolled_out, within=150)
     assert {claim.spec.requested_by for claim in cluster.claims() if claim.active} == {"DaemonSet lab/agent"}
     cluster.run(20)
     cluster.restart()
-    cluster.run(7)
-    assert sources(cluster) == [Call.ROLLOUT] * 2
+    cluster.run(279 - seconds)
+    assert (agent.is_rolled_out(), sources(cluster)) == (True, [Call.ROLLOUT] * 2)
     cluster.run(6)
     assert sources(cluster) == []
     cluster.run(600)
@@ -98,9 +98,11 @@ def test_machines_are_released_together_although_one_becomes_ready_later(cluster
     cluster.apply_group(nodeReadinessTaints=[{"key": "example.com/starting", "effect": "NoSchedule"}])
     agent.set_image("v2")
     cluster.until("rolled out", agent.is_rolled_out, within=60)
-    cluster.run(45)
+    cluster.run(300)
     assert sorted(cluster.phase(claim) for claim in cluster.claims() if claim.active) == ["booting", "ready"]
     cluster.set_taints(machine="b")
+    cluster.run(25)
+    assert sources(cluster) == [Call.ROLLOUT] * 2
     wait_until_off(cluster, within=120)
     assert [cluster.commands(name) for name in "ab"] == [CYCLE * 2] * 2
 
@@ -322,7 +324,7 @@ def test_only_allowed_namespaces_wake_machines_and_only_six_times_a_day(cluster)
     assert boots(cluster, "a") == 6
     assert any("6 wakes within a day" in message for message in warnings(cluster))
     DaemonSet(cluster, namespace="kube-system")
-    cluster.run(300)
+    cluster.run(400)
     assert (boots(cluster, "a"), cluster.power("a")) == (7, "off")
 
 
@@ -339,7 +341,7 @@ def test_series_of_unfinished_rollouts_does_not_keep_the_machine_on(cluster):
 def test_pod_that_is_bound_to_the_node_wakes_the_machine_once_a_day(cluster):
     sleeping_pool(cluster, pool={"wakeOnDemand": {"idleTimeout": "20s"}})
     create_replica_set(cluster)
-    cluster.run(120)
+    cluster.run(320)
     (pod,) = (pod for pod in cluster.pods() if pod.name.startswith("app"))
     assert (pod.status.phase, sources(cluster)) == ("Running", [Call.WAKE_ON_DEMAND])
     path = resources.path(REPLICA_SETS, NAMESPACE, "app")
@@ -358,7 +360,7 @@ def test_bound_pod_is_not_evicted_after_its_wake_in_a_pool_without_wake_on_deman
     cluster.restart()
     sleeping_pool(cluster, pool={"maintenance": {}})
     create_replica_set(cluster)
-    cluster.run(40)
+    cluster.run(280)
     (pod,) = (pod for pod in cluster.pods() if pod.name.startswith("app"))
     if successor is Call.INCREASE_SIZE:
         calls.record_call()
