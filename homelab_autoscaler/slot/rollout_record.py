@@ -15,9 +15,11 @@ class ActiveRollout:
     subject: Text
     """The DaemonSet or pod that needs the machine."""
     since: Time
-    """When the rollout began to keep the machine on."""
+    """When the rollout began to keep the machine on, or when its last machine joined."""
     available_since: Time | None = None
     """Since when all its pods have been updated and available."""
+    lacks_machine: bool = False
+    """Whether it still waits for another machine."""
 
 
 @dataclass(frozen=True)
@@ -43,5 +45,7 @@ class RolloutRecord(Record):
     """The rollouts for which the machine is requested."""
     finished: list[str] = field(default_factory=list)
     """The current versions of the DaemonSets that no longer wake the machine."""
+    postponed: dict[str, int] = field(default_factory=dict)
+    """How often each rollout has ended without another machine. It is retried when all its machines can be on."""
     wakes: dict[str, RolloutWake] = field(default_factory=dict)
     """The rollouts that have woken the machine in the last 24 hours."""

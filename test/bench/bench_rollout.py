@@ -38,8 +38,8 @@ TIMES = {"boot_seconds": 3, "stop_seconds": 1} if BRIEF else {}
 MACHINES = {"graceful": Behaviour(announce_shutdown=True, **TIMES), "abrupt": Behaviour(**TIMES)}
 """A graceful shutdown leaves a pending replacement pod on the Node. An abrupt one leaves the old pod."""
 HELM_TIMEOUT = 300
-POWER_OFF_BAR = 120
-"""Covers the 30 s for which a rollout must be complete, the drain and the shutdown, but not the idle timeout."""
+POWER_OFF_BAR = HELM_TIMEOUT + 90
+"""Counts from the change. It covers the shortest wake, the drain and the shutdown, but not the idle timeout."""
 QUIET_SECONDS = 30
 
 
@@ -80,11 +80,10 @@ class RolloutCluster:
         """Run Helm. Every machine must boot once and power off again, unless only the machine `stays_on` is needed."""
         first_entry, begin = len(self._room.ledger.entries()), time.monotonic()
         helm()
-        done = time.monotonic()
-        report(f"{title}: Helm succeeds after", done - begin, HELM_TIMEOUT, "s")
+        report(f"{title}: Helm succeeds after", time.monotonic() - begin, HELM_TIMEOUT, "s")
         if not stays_on:
             until(self._is_off, within=20 * 60, every=1)
-            report(f"{title}: from then until both machines are off", time.monotonic() - done, POWER_OFF_BAR, "s")
+            report(f"{title}: both machines are off after", time.monotonic() - begin, POWER_OFF_BAR, "s")
             until(self._is_released, every=1)
             time.sleep(QUIET_SECONDS)
         boots = sorted(entry.machine for entry in self._room.ledger.entries()[first_entry:] if entry.command == "on")

@@ -132,7 +132,7 @@ class GroupSpec(Spec):
     wake_for_rollouts: bool | None = None
     """Boot machines whose kept Node would block the rollout of a DaemonSet, or has a pod waiting on it.
 
-    The default is true if the pool has `wakeOnDemand` or `maintenance`.
+    The default is true.
     """
     min_size: Size = 0
     """Minimum number of machines that Cluster Autoscaler keeps requested."""
@@ -217,6 +217,4 @@ class Group(TolerantObject):
     @property
     def wakes_for_rollouts(self) -> bool:
         """The value of `spec.wakeForRollouts`, or its default."""
-        spec = self.spec
-        is_default_on = spec.wake_on_demand is not None or spec.maintenance is not None
-        return is_default_on if spec.wake_for_rollouts is None else spec.wake_for_rollouts
+        return self.spec.wake_for_rollouts is not False

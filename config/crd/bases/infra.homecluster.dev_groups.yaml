@@ -559,7 +559,7 @@ spec:
                   waiting on it.
 
 
-                  The default is true if the pool has `wakeOnDemand` or `maintenance`.'
+                  The default is true.'
                 type: boolean
               minSize:
                 description: Minimum number of machines that Cluster Autoscaler keeps requested.

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Taint
 from homelab_autoscaler.demand.pod_fit.fit import why_excluded
+from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.usage import is_workload
 from homelab_autoscaler.slot.tolerations import DRAIN_TAINTS, TaintToleration
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.demand.pod_fit.fit import Room
-    from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 _DAEMON_TOLERATIONS: Final = (
     *(TaintToleration(key, effect="NoExecute") for key in (names.TAINT_NOT_READY, names.TAINT_UNREACHABLE)),
@@ -55,6 +56,12 @@ class Rollout:
     def subject(self) -> str:
         """The owner for messages, such as "DaemonSet kube-system/cilium"."""
         return f"{self.owner.resource.kind} {self.owner.namespace}/{self.owner.name}"
+
+    @property
+    def has_old_pod(self) -> bool:
+        """Whether a replaced pod is still on the Node. A DaemonSet's status omits it unless it targets the Node."""
+        versions = {pod.metadata.labels.get("pod-template-generation") for pod in self.pods if pod.deleting}
+        return isinstance(self.owner, DaemonSetSummary) and bool(versions - {self.owner.state.template_generation})
 
 
 def find_daemon_set_rollouts(

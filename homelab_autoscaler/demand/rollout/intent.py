@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 ROLLOUT_TIMEOUT: Final = timedelta(minutes=15)
 """How long one rollout keeps a running machine on at most."""
 _FINAL_REASONS: Final = STARTUP_FAILURES | {Reason.DELETED_BY_HAND, Reason.UNCLAIMED, Reason.MACHINE_GONE}
-"""If a claim ends for one of these reasons, the machine is not woken again for the same rollout."""
+"""If a claim ends for one of these reasons, its rollouts end too."""
 
 
 def rollout_intent(planned: Mapping[str, RolloutRecord], inputs: IntentInput) -> Intent:
@@ -51,19 +51,24 @@ def rollout_intent(planned: Mapping[str, RolloutRecord], inputs: IntentInput) ->
     return expiry_intent(snapshot, claim.model_copy(update={"spec": spec}))
 
 
+def is_cancelled(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim]) -> bool:
+    """Return whether the machine has failed, or a user has released it, since the rollout began."""
+    last = slot.status.last_claim
+    if last and last.finished_at and last.finished_at > entry.since and last.reason in _FINAL_REASONS:
+        return True
+    return any(claim.active and claim.deleting and end_reason(claim) in _FINAL_REASONS for claim in claims)
+
+
 def ends_at(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim], node: CoreNode | None) -> datetime | None:
     """Return the rollout's deadline, or None while the machine is not ready.
 
     After a failed boot, a release by a user or an earlier timeout, the deadline is in the past.
     """
     last, limit = slot.status.last_claim, entry.since + ROLLOUT_TIMEOUT
-    if last and last.finished_at and last.finished_at > entry.since:
-        has_timed_out = last.reason is Reason.EXPIRED and last.reached_ready and last.finished_at >= limit
-        if has_timed_out or last.reason in _FINAL_REASONS:
-            return entry.since
-    active = [claim for claim in claims if claim.active]
-    if any(claim.deleting and end_reason(claim) in _FINAL_REASONS for claim in active):
+    expired_at = last.finished_at if last and last.reason is Reason.EXPIRED and last.reached_ready else None
+    if is_cancelled(entry, slot, claims) or (expired_at and expired_at >= limit):
         return entry.since
+    active = [claim for claim in claims if claim.active]
     ready_at = next((claim.status.ready_at for claim in active if claim.phase is ClaimPhase.READY), None)
     if ready_at is None:
         return None

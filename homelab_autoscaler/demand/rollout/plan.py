@@ -15,8 +15,9 @@ from homelab_autoscaler.claim.availability import find_obstacles, is_ready_for_h
 from homelab_autoscaler.claim.sources import ROLLOUT, source_of
 from homelab_autoscaler.demand.candidates import Candidates
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
-from homelab_autoscaler.demand.rollout.detect import find_daemon_set_rollouts, find_pod_rollouts
-from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at
+from homelab_autoscaler.demand.rollout.advice import how_to_unblock
+from homelab_autoscaler.demand.rollout.detect import find_daemon_set_rollouts, find_pod_rollouts, targets_node_while_off
+from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at, is_cancelled
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.ignored_pods import is_ignored
@@ -41,6 +42,8 @@ _MIN_AVAILABLE_TIME: Final = timedelta(seconds=30)
 """Helm and Flux poll, and must see that the rollout has ended before the machine's pod becomes unavailable again."""
 _DAY: Final = timedelta(days=1)
 _MAX_DAILY_WAKES: Final = 6
+_MAX_ATTEMPTS: Final = 3
+"""How often one change wakes a machine if another machine is missing each time."""
 _BLOCKED_RECHECK: Final = timedelta(seconds=30)
 # These limits bound the annotation's size.
 _MAX_DAEMON_SETS: Final = 512
@@ -56,21 +59,18 @@ class Wait(NamedTuple):
         rollout: The rollout.
         slot: The machine's slot.
         blocker: Why the machine is not woken, as the rest of a sentence about it. "" if it is woken.
+        fix: How to go on despite the blocker.
     """
 
     rollout: Rollout
     slot: Node
     blocker: str
+    fix: str
 
     @property
     def message(self) -> str:
         """The text for events, `doctor` and `explain`."""
         return f"{self.rollout.subject} waits for machine {self.slot.name}, which {self.blocker or 'is being woken'}"
-
-    @property
-    def fix(self) -> str:
-        """How to go on despite the blocker. All machines have to be on together."""
-        return f"Resolve that, or run `homelab-autoscaler claim --pool {self.slot.group} --for 30m --wait`"
 
 
 @dataclass(slots=True)
@@ -106,6 +106,10 @@ class _Machine:
         return any(claim.wants_machine for claim in self.inputs.claims)
 
     @property
+    def stays_on(self) -> bool:
+        return self.is_on and (self.is_requested or not any(claim.active for claim in self.inputs.claims))
+
+    @property
     def is_ready(self) -> bool:
         return self.is_on and any(claim.phase is ClaimPhase.READY for claim in self.inputs.claims)
 
@@ -122,15 +126,22 @@ class RolloutPlanner:
         """By namespace, when each rollout first woke a machine."""
         self._available_since: dict[str, datetime | None] = {}
         """By rollout, since when it counts as available if it is now. None while one of its machines boots."""
+        self._joined_at: dict[str, datetime] = {}
+        """By rollout, when its last machine joined."""
+        self._missing: dict[str, list[_Machine]] = defaultdict(list)
+        """By DaemonSet rollout, the machines that it needs and that are off or shutting down."""
 
     def plan(self) -> RolloutPlan:
         """Return the plan for all pools. Call this only once."""
-        machines = list(self._find_machines())
-        for machine in machines:
+        machines = [(machine, list(self._rollouts_on(machine.node))) for machine in self._find_machines()]
+        for machine, rollouts in machines:
             self._count_wakes(machine.record)
             self._merge_timers(machine)
-        for machine in machines:
-            self._plan.records.append((machine.inputs.slot, self._next_record(machine)))
+            for rollout in rollouts:
+                if rollout.needs_node and not machine.stays_on:
+                    self._missing[rollout.key].append(machine)
+        for machine, rollouts in machines:
+            self._plan.records.append((machine.inputs.slot, self._next_record(machine, rollouts)))
         return self._plan
 
     def _find_machines(self) -> Iterator[_Machine]:
@@ -147,10 +158,8 @@ class RolloutPlanner:
         off_since = ready.last_transition_time if ready and ready.status != "True" else None
 
         def is_new(rollout: Rollout) -> bool:
-            owner, created_at = rollout.owner, rollout.owner.metadata.creation_timestamp
-            is_stuck = isinstance(owner, DaemonSetSummary) and owner.state.has_old_pods
-            is_changed = is_stuck and any(pod.deleting for pod in rollout.pods)
-            return off_since is not None and (is_changed or (created_at is not None and created_at > off_since))
+            created_at = rollout.owner.metadata.creation_timestamp
+            return off_since is not None and (rollout.has_old_pod or (created_at or off_since) > off_since)
 
         return RolloutRecord(finished=[rollout.key for rollout in self._rollouts_on(node) if not is_new(rollout)])
 
@@ -166,47 +175,98 @@ class RolloutPlanner:
         is_own = names.LABEL_JOB_TYPE in pod.metadata.labels
         return pod.state.priority >= self._trigger.priority_cutoff and not is_own and not is_ignored(pod, group)
 
-    def _next_record(self, machine: _Machine) -> RolloutRecord:
+    def _next_record(self, machine: _Machine, daemon_set_rollouts: list[Rollout]) -> RolloutRecord:
         old, new = machine.record, RolloutRecord(wakes=dict(machine.record.wakes))
         pods = [pod for pod in self._view.pods_on(machine.node.name) if self._may_wake(pod, machine.group)]
-        waiting: list[Rollout] = []
-        for rollout in (*self._rollouts_on(machine.node), *find_pod_rollouts(pods)):
-            daemon_set = rollout.owner if isinstance(rollout.owner, DaemonSetSummary) else None
+        rollouts = (*daemon_set_rollouts, *find_pod_rollouts(pods))
+        # The active rollouts come first, because their number is limited.
+        for rollout in sorted(rollouts, key=lambda rollout: rollout.key not in old.active):
+            if rollout.key in old.postponed:
+                new.postponed[rollout.key] = old.postponed[rollout.key]
             if rollout.key in old.active and machine.group.wakes_for_rollouts:
                 if entry := self._follow(machine, rollout):
                     new.active[rollout.key] = entry
                     self._report(machine, rollout, self._why_unavailable(machine))
-                elif daemon_set:
+                elif self._should_postpone(machine, rollout):
+                    new.postponed[rollout.key] = old.postponed.get(rollout.key, 0) + 1
+                else:
                     new.finished.append(rollout.key)
-            elif daemon_set and rollout.key in old.finished:
-                new.finished.append(rollout.key)
-                if rollout.needs_node and daemon_set.state.has_old_pods and not machine.is_requested:
-                    self._report(machine, rollout, "is woken only once for each change")
-            elif daemon_set and machine.is_on and (rollout.is_available or not rollout.needs_node):
-                new.finished.append(rollout.key)  # The running machine may now power off without blocking it.
-            elif rollout.needs_node and (daemon_set or not (machine.is_on or machine.is_requested)):
-                waiting.append(rollout)  # Unlike a DaemonSet, a bound pod counts only while the machine is off.
-        for rollout in waiting:
-            self._start(machine, rollout, new)
-        newest = sorted(new.wakes.items(), key=lambda item: item[1].at)[-_MAX_WAKES:]
-        return replace(new, wakes=dict(newest))
+            elif isinstance(rollout.owner, DaemonSetSummary):
+                self._plan_daemon_set(machine, rollout, rollout.owner, new)
+            elif rollout.needs_node and not (machine.is_on or machine.is_requested):
+                self._start(machine, rollout, new)  # Unlike a DaemonSet, a bound pod ignores a running machine.
+        return replace(
+            new,
+            finished=[rollout.key for rollout in daemon_set_rollouts if rollout.key in new.finished],
+            postponed={key: count for key, count in new.postponed.items() if key not in new.finished},
+            wakes=dict(sorted(new.wakes.items(), key=lambda item: item[1].at)[-_MAX_WAKES:]),
+        )
+
+    def _plan_daemon_set(
+        self, machine: _Machine, rollout: Rollout, owner: DaemonSetSummary, new: RolloutRecord
+    ) -> None:
+        """Start or finish a rollout that is not active, or leave it waiting."""
+        key, old = rollout.key, machine.record
+        if key in old.finished:
+            new.finished.append(key)
+            if rollout.needs_node and (owner.state.has_old_pods or rollout.has_old_pod) and not machine.is_requested:
+                self._report(machine, rollout, "is not woken again for this change")
+        elif key in old.postponed:
+            # The pod of a machine that has just powered off still counts as available.
+            is_reliable = machine.stays_on or not (rollout.has_old_pod or targets_node_while_off(owner, machine.node))
+            if rollout.is_available and is_reliable:
+                new.finished.append(key)
+            elif rollout.needs_node and all(self._can_join(other, key) for other in self._others(machine, key)):
+                self._start(machine, rollout, new)
+            elif rollout.needs_node:
+                self._report(machine, rollout, self._why_unavailable(machine) or "waits until the others can be on too")
+        else:
+            is_done = machine.is_on and (rollout.is_available or not rollout.needs_node)
+            if rollout.needs_node and (machine.is_requested or not is_done):
+                self._start(machine, rollout, new)
+            if is_done and key not in new.active:
+                new.finished.append(key)  # The running machine may now power off without blocking it.
+
+    def _others(self, machine: _Machine, key: str) -> list[_Machine]:
+        """Return the other machines that the rollout is missing."""
+        return [other for other in self._missing[key] if other is not machine]
+
+    def _can_join(self, machine: _Machine, key: str) -> bool:
+        """Return whether a wake for the rollout can begin. A boot that has already begun may be stuck."""
+        is_blocked = machine.is_requested or key in machine.record.finished or self._why_unavailable(machine)
+        return machine.group.wakes_for_rollouts and not is_blocked
+
+    def _should_postpone(self, machine: _Machine, rollout: Rollout) -> bool:
+        """Return whether an active rollout that has ended gets another attempt."""
+        key, entry = rollout.key, machine.record.active[rollout.key]
+        if entry.available_since or machine.record.postponed.get(key, 0) + 1 >= _MAX_ATTEMPTS:
+            return False
+        if not is_cancelled(entry, machine.inputs.slot, machine.inputs.claims):
+            return entry.lacks_machine
+        # Only a machine that has yet to be woken justifies a retry. Otherwise the retry would follow immediately.
+        others = self._others(machine, key)
+        return any(key not in other.record.active and key not in other.record.finished for other in others)
 
     def _follow(self, machine: _Machine, rollout: Rollout) -> ActiveRollout | None:
         """Return the updated entry of an active rollout, or None if it has ended."""
         inputs, now, entry = machine.inputs, self._now, machine.record.active[rollout.key]
-        if machine.is_on and rollout.is_available and self._why_unavailable(machine):
-            return None  # A reclaimed machine, for example, runs its pods without a claim.
         available_since = self._available_since.get(rollout.key) if machine.is_ready and rollout.is_available else None
-        entry = replace(entry, since=min(entry.since, now), available_since=available_since)
+        if entry.available_since and entry.available_since + _MIN_AVAILABLE_TIME <= now:
+            available_since = entry.available_since  # It is complete, even if a machine leaves early.
+        if (available_since or (machine.is_on and rollout.is_available)) and self._why_unavailable(machine):
+            return None  # A reclaimed machine, for example, runs its pods without a claim.
+        since = min(self._joined_at[rollout.key], now)
         times = (
             ends_at(entry, inputs.slot, inputs.claims, inputs.node),
-            available_since and max(available_since + _MIN_AVAILABLE_TIME, entry.since + MIN_ROLLOUT_TIME),
+            available_since and max(available_since + _MIN_AVAILABLE_TIME, since + MIN_ROLLOUT_TIME),
         )
         end = min(filter(None, times), default=None)
         if end is not None and end <= now:
             return None
         self._plan.recheck_times += [end] if end else []
-        return entry
+        # A machine that merely reaches its time limit first does not count as lacking.
+        lacks = any(entry.lacks_machine or self._why_unavailable(other) for other in self._others(machine, rollout.key))
+        return replace(entry, since=since, available_since=available_since, lacks_machine=lacks)
 
     def _start(self, machine: _Machine, rollout: Rollout, record: RolloutRecord) -> None:
         """Add the rollout to the record's active ones, unless it has to wait."""
@@ -216,7 +276,8 @@ class RolloutPlanner:
         self._report(machine, rollout, blocker)
         if blocker or self._must_wait_for_shutdown(machine) or len(record.active) >= _MAX_ACTIVE:
             return
-        record.active[rollout.key] = ActiveRollout(abbreviate(rollout.subject, _MAX_SUBJECT_LENGTH), self._now)
+        subject, others = abbreviate(rollout.subject, _MAX_SUBJECT_LENGTH), self._others(machine, rollout.key)
+        record.active[rollout.key] = ActiveRollout(subject, self._now, lacks_machine=bool(others))
         if is_wake:
             record.wakes[rollout.key] = RolloutWake(rollout.owner.namespace, self._now)
             self._count_wakes(record)
@@ -237,13 +298,15 @@ class RolloutPlanner:
 
     def _why_not_allowed(self, machine: _Machine, rollout: Rollout) -> str:
         if not machine.group.wakes_for_rollouts:
-            return "is in a pool without spec.wakeForRollouts: true"
+            return "is in a pool with spec.wakeForRollouts: false"
         namespace = rollout.owner.namespace
         reason = "" if namespace == "kube-system" else self._trigger.why_namespace_ignored(namespace)
         return reason and f"is not woken, because {reason}"
 
     def _why_limited(self, machine: _Machine, rollout: Rollout) -> str:
         if earlier := machine.record.wakes.get(rollout.key):
+            if rollout.key in machine.record.postponed:
+                return ""
             return f"is not woken again for the same controller before {format_time(earlier.at + _DAY)}"
         wakes = self._wakes[rollout.owner.namespace]
         times = sorted(set(wakes.values()) - {self._now})  # Simultaneous rollouts share one boot.
@@ -269,7 +332,10 @@ class RolloutPlanner:
     def _merge_timers(self, machine: _Machine) -> None:
         """Give the machines of a rollout one timer, because the first to leave makes it unavailable for the others."""
         is_booting = machine.is_requested and not machine.is_ready
+        boots = [claim.status.power_requested_at for claim in machine.inputs.claims if source_of(claim) is ROLLOUT]
         for key, entry in machine.record.active.items():
+            delayed_boots = (at for at in boots if at and at > entry.since + MIN_ROLLOUT_TIME)
+            self._joined_at[key] = max(entry.since, self._joined_at.get(key, entry.since), *delayed_boots)
             since = self._available_since.get(key, self._now)
             self._available_since[key] = (
                 None if is_booting or since is None else min(since, entry.available_since or since)
@@ -277,5 +343,6 @@ class RolloutPlanner:
 
     def _report(self, machine: _Machine, rollout: Rollout, blocker: str) -> None:
         if not machine.is_on:
-            self._plan.waits.append(Wait(rollout, machine.inputs.slot, blocker))
+            fix = blocker and how_to_unblock(self._view, machine.inputs.slot, self._now)
+            self._plan.waits.append(Wait(rollout, machine.inputs.slot, blocker, fix))
             self._plan.recheck_times += [self._now + _BLOCKED_RECHECK] if blocker else []

@@ -92,7 +92,7 @@ def maintenance(cluster):
 @contextmanager
 def rollout(cluster):
     agent = DaemonSet(cluster)
-    create_pool(cluster, on=True, nodeObjects="Keep", wakeForRollouts=True)
+    create_pool(cluster, on=True, nodeObjects="Keep")
     wait_until_off(cluster)
     cluster.run(60)
     agent.set_image("v2")

@@ -4,10 +4,12 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, run_sync
-from virtual.daemon_sets import DaemonSet
+from virtual.daemon_sets import LONGHORN_MANAGER, DaemonSet
 from virtual.dry_run import restart_and_read_dry_run
-from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.kept_nodes import NEVER_READY, ON_DEMAND, boots, sleeping_pool, sources, wait_until_off
+from virtual.pending_pods import create_pending_pod
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import CoreNode, Job
@@ -21,44 +23,10 @@ from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import REPLICA_SETS
-from kube_sandbox.kubelet.runtime import READY_SECONDS, RUN_SECONDS
+from kube_sandbox.kubelet.runtime import RUN_SECONDS
 
-ON_DEMAND = {"wakeOnDemand": {"idleTimeout": "1h"}}
-NEVER_READY = {READY_SECONDS: "-1"}
 CYCLE = ["on", "off"]
 EVERY_TAINT = [{"operator": "Exists"}]
-
-
-def sleeping_pool(cluster, machines="m", pool=ON_DEMAND, *, graceful=False, **daemon_set):
-    """Run a DaemonSet on the node "small" and on the machines, and power the machines off. Return the DaemonSet."""
-    cluster.apply_group(**{"nodeObjects": "Keep", "template": {"capacity": CAPACITY}, **pool})
-    cluster.add_machine("small", on=True, create_slot=False, boot_seconds=1)
-    agent = DaemonSet(cluster, **daemon_set)
-    for name in machines:
-        cluster.add_machine(name, boot_seconds=20, announce_shutdown=graceful)
-    claims = [cluster.create_claim(name, Call.MANUAL) for name in machines]
-    cluster.run(40)
-    assert agent.is_rolled_out()
-    assert all(cluster.phase(claim) == "ready" for claim in claims)
-    for claim in claims:
-        cluster.delete_claim(claim, "DeletedByHand")
-    wait_until_off(cluster)
-    return agent
-
-
-def wait_until_off(cluster, within=400):
-    seconds = cluster.until("off", lambda: not any(claim.active for claim in cluster.claims()), within, step=5)
-    cluster.run(15)
-    return seconds
-
-
-def boots(cluster, machine="m"):
-    """Return the number of boots since `sleeping_pool`."""
-    return cluster.commands(machine).count("on") - 1
-
-
-def sources(cluster):
-    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine]
 
 
 def warnings(cluster, kind="DaemonSetSummary"):
@@ -109,7 +77,7 @@ def test_machines_are_released_together_although_one_becomes_ready_later(cluster
 
 @pytest.mark.exhaustive
 def test_first_install_and_rollback_each_wake_the_machine_once(cluster):
-    agent = sleeping_pool(cluster, pool={"maintenance": {}})
+    agent = sleeping_pool(cluster, pool={})
     second = DaemonSet(cluster, "second")
     for number, (daemon_set, image) in enumerate([(second, None), (agent, "v2"), (agent, "v1")], 1):
         if image:
@@ -138,12 +106,15 @@ def test_no_machine_boots_without_a_rollout(cluster, graceful):
 
 @pytest.mark.slow
 def test_old_pod_wakes_the_machine_although_the_daemon_set_does_not_tolerate_its_node(cluster):
-    agent = sleeping_pool(cluster, tolerations=[])
+    cluster.add_machine("second", on=True, create_slot=False, boot_seconds=1)
+    agent = sleeping_pool(cluster, pool={}, **LONGHORN_MANAGER)
     cluster.kill_operator()
     agent.set_image("v2")
+    cluster.annotate(cluster.slot(), {RolloutRecord.annotation: None})
     cluster.run(60)
+    assert (agent.is_rolled_out(), agent.images()) == (True, {"v1", "v2"})
     cluster.start()
-    cluster.until("rolled out", agent.is_rolled_out, within=60)
+    cluster.until("the old pod is gone", lambda: agent.images() == {"v2"}, within=60)
     wait_until_off(cluster)
     assert cluster.commands() == CYCLE * 2
 
@@ -167,7 +138,7 @@ def test_version_that_never_becomes_ready_keeps_the_machine_on_once_for_15_minut
     cluster.run(1200)
     assert cluster.commands() == CYCLE * 2
     if can_watch:
-        assert "only once for each change" in warnings(cluster)[-1]
+        assert "not woken again for this change" in warnings(cluster)[-1]
     else:
         assert "WakeOnDemandNotReady" in cluster.reasons("m")
 
@@ -222,6 +193,11 @@ def keep_off(cluster):
     return lambda: cluster.run(60)
 
 
+def close_window(cluster):
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:07", "to": "09:20"}]})
+    return lambda: None
+
+
 def turn_field_off(cluster):
     cluster.apply_group(wakeForRollouts=False)
     return lambda: cluster.apply_group(wakeForRollouts=None)
@@ -235,6 +211,7 @@ def turn_field_off(cluster):
         (freeze, "frozen"),
         (cut_power, "power cut"),
         (keep_off, "kept off"),
+        (close_window, "schedule"),
         (turn_field_off, "wakeForRollouts"),
     ],
 )
@@ -292,13 +269,13 @@ def test_handover_during_the_boot_is_not_reported_as_a_failure(cluster):
 
 @pytest.mark.exhaustive
 def test_pool_without_the_feature_reports_the_wait_and_a_lost_record_is_rebuilt(cluster):
-    agent = sleeping_pool(cluster, pool={})
+    agent = sleeping_pool(cluster, pool={"wakeForRollouts": False})
     DaemonSet(cluster, "second")
     agent.set_image("v2")
     cluster.run(60)
     assert (boots(cluster), len(warnings(cluster))) == (0, 2)
     cluster.annotate(cluster.slot(), {RolloutRecord.annotation: "invalid"})
-    cluster.apply_group(**ON_DEMAND)
+    cluster.apply_group(wakeForRollouts=None, **ON_DEMAND)
     cluster.run(5)
     assert len(RolloutRecord.read(cluster.slot()).active) == 2
     cluster.apply_group(nodeObjects="Delete", wakeOnDemand=None)
@@ -358,7 +335,7 @@ def test_bound_pod_is_not_evicted_after_its_wake_in_a_pool_without_wake_on_deman
     calls = AutoscalerCallTracker(cluster.clock)
     cluster.assembly = replace(cluster.assembly, autoscaler_calls=calls)
     cluster.restart()
-    sleeping_pool(cluster, pool={"maintenance": {}})
+    sleeping_pool(cluster, pool={})
     create_replica_set(cluster)
     cluster.run(280)
     (pod,) = (pod for pod in cluster.pods() if pod.name.startswith("app"))
@@ -404,6 +381,32 @@ def test_malformed_daemon_set_does_not_delay_another_rollout(cluster):
     cluster.until("rolled out", agent.is_rolled_out, within=60)
     wait_until_off(cluster)
     assert cluster.commands() == CYCLE * 2
+
+
+@pytest.mark.exhaustive
+def test_machine_that_is_about_to_power_off_stays_on_after_a_change_that_rolls_out_immediately(cluster):
+    agent = sleeping_pool(cluster, pool={"wakeOnDemand": {"idleTimeout": "1m"}})
+    cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
+    cluster.kill_operator()
+    agent.set_image("v2")
+    cluster.run(20)
+    cluster.start()
+    cluster.run(280)
+    assert agent.is_rolled_out()
+    wait_until_off(cluster, within=120)
+    assert boots(cluster) == 1
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("login", ["", "alice is logged in"])
+def test_woken_machine_with_an_owner_powers_off_unless_it_is_in_use(cluster, login):
+    agent = sleeping_pool(cluster, pool={}, slot={"activityCheck": ACTIVITY_CHECK, "killIfCommands": ["steam"]})
+    agent.set_image("v2")
+    cluster.run(100)
+    assert (agent.is_rolled_out(), sources(cluster)) == (True, [Call.ROLLOUT])
+    cluster.scripts.use["m"].login = login
+    cluster.run(1200)
+    assert (boots(cluster), cluster.power()) == (1, "up" if login else "off")
 
 
 @pytest.mark.exhaustive

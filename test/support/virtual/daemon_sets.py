@@ -19,6 +19,8 @@ OFF_THE_HOST: Final = {
     }
 }
 """An affinity that avoids the node "host", which can only run power Jobs."""
+LONGHORN_MANAGER: Final = {"tolerations": [], "strategy": {"rollingUpdate": {"maxUnavailable": "100%"}}}
+"""The status of such a DaemonSet ignores a Node that is off. Yet no new manager works until `images` has one entry."""
 
 
 class DaemonSet:
@@ -58,6 +60,10 @@ class DaemonSet:
         path = resources.path(resources.PODS, self._namespace)
         pods = run_sync(self._api.list(path, labelSelector=f"app={self._name}"))["items"]
         return {pod["spec"]["nodeName"]: pod for pod in pods if "nodeName" in pod["spec"]}
+
+    def images(self) -> set[str]:
+        """Return the images of the bound pods, including the terminating ones."""
+        return {pod["spec"]["containers"][0]["image"] for pod in self.pods().values()}
 
     def is_rolled_out(self) -> bool:
         """Return whether `kubectl rollout status` would succeed."""

@@ -607,7 +607,7 @@ spec:
                   description: |-
                     Boot machines whose kept Node would block the rollout of a DaemonSet, or has a pod waiting on it.
 
-                    The default is true if the pool has `wakeOnDemand` or `maintenance`.
+                    The default is true.
                   type: boolean
                 wakeOnDemand:
                   description: 'Power on machines for pending pods, and power off idle machines, without Cluster Autoscaler.'

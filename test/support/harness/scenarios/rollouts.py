@@ -29,7 +29,7 @@ ROLLOUT_SCENARIOS: Final = (
         before=_keep_node,
         wait_for_end=wait_until_asleep,
         machine={"announce_shutdown": True},
-        group={"wakeForRollouts": True, "nodeObjects": "Keep"},
+        group={"nodeObjects": "Keep"},
         virtual_only=True,
     ),
 )

@@ -1,0 +1,42 @@
+"""Words the commands that power on the machines that a rollout does not wake."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.keep_off import find_keep_off
+from homelab_autoscaler.slot.power_cut import find_power_cut
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Group, Node
+    from homelab_autoscaler.demand.cluster import ClusterView
+
+
+def how_to_unblock(view: ClusterView, slot: Node, now: datetime) -> str:
+    """Return the advice for a rollout that waits for this machine. The operator then wakes the others."""
+    group = view.group_of(slot)
+    is_killed = any(schedule.spec.kill_switch for schedule in view.schedules_of(slot))
+    is_pool_blocked = find_power_cut(group) or find_active_freeze(group, now)
+    if is_killed or is_pool_blocked or slot.spec.paused or view.availability(slot).reclaimed:
+        return f"Run `homelab-autoscaler explain {slot.name}` to see how to make the machine available"
+    effect = ", which ends the keep-off" if find_keep_off(slot, now) else ""
+    return f"Resolve that, or run {_claim_command(view, slot.name, [slot])}{effect}"
+
+
+def how_to_claim_pool(view: ClusterView, group: Group, now: datetime) -> str:
+    """Return the commands that power on a whole pool, worded to follow "run"."""
+    slots = view.slots_of(group)
+    kept_off = " ".join(slot.name for slot in slots if find_keep_off(slot, now))
+    undo = kept_off and f"`homelab-autoscaler keep-off {kept_off} --undo` and "
+    return undo + _claim_command(view, f"--pool {group.name}", slots)
+
+
+def _claim_command(view: ClusterView, target: str, slots: Iterable[Node]) -> str:
+    has_windows = any(
+        not entry.spec.allows_claims_outside_windows for slot in slots for entry in view.schedules_of(slot)
+    )
+    return f"`homelab-autoscaler claim {target} --for 30m --wait{' --force' if has_windows else ''}`"

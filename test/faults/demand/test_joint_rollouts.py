@@ -1,0 +1,149 @@
+"""A rollout that needs several machines to be on together completes once they can be, and never loops."""
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, sources, wait_until_off
+from virtual.ups import BATTERY, MAINS, UPS_SPEC
+
+from homelab_api.v2alpha1 import Call, NodeReclaim
+from homelab_autoscaler.slot.keep_off import KeepOff
+
+pytestmark = pytest.mark.exhaustive
+
+
+def keep_off(cluster, name):
+    cluster.annotate(cluster.slot(name), {KeepOff.annotation: "{}"})
+    return lambda: cluster.annotate(cluster.slot(name), {KeepOff.annotation: None})
+
+
+def reclaim(cluster, name):
+    body = {"metadata": {"name": name}, "spec": {"slotRef": {"name": name}}}
+    cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+    return lambda: cluster.client.delete(NodeReclaim, name, NAMESPACE)
+
+
+def close_window(cluster, name):
+    cluster.apply_schedule(slot=name, schedule={"windows": [{"from": "09:33", "to": "09:37"}]})
+    return lambda: None
+
+
+def assert_completes(cluster, agent, within=150, **expected_boots):
+    cluster.until("rolled out", agent.is_rolled_out, within=within, step=5)
+    cluster.run(120)
+    assert agent.is_rolled_out()
+    wait_until_off(cluster)
+    cluster.run(300)
+    assert agent.images() == {"v2"}
+    assert {name: boots(cluster, name) for name in expected_boots} == expected_boots
+
+
+@pytest.mark.parametrize(
+    ("block", "seconds", "wakes", "options"),
+    [
+        (keep_off, 1800, 2, {"graceful": True}),
+        (keep_off, 910, 1, {}),
+        (keep_off, 935, 2, {}),
+        (reclaim, 1800, 2, {"tolerations": []}),
+        (close_window, 1800, 2, {}),
+    ],
+)
+def test_rollout_completes_when_the_second_machine_becomes_available(cluster, block, seconds, wakes, options):
+    agent = sleeping_pool(cluster, "ab", **options)
+    unblock = block(cluster, "b")
+    agent.set_image("v2")
+    cluster.run(seconds)
+    assert boots(cluster, "b") == 0
+    cluster.restart()
+    unblock()
+    assert_completes(cluster, agent, a=wakes, b=1)
+
+
+def test_machines_that_were_woken_alone_wait_until_all_three_can_be_on(cluster):
+    agent = sleeping_pool(cluster, "abc")
+    allow_b, allow_c = keep_off(cluster, "b"), keep_off(cluster, "c")
+    agent.set_image("v2")
+    cluster.run(1000)
+    allow_a = keep_off(cluster, "a")
+    allow_b()
+    allow_c()
+    cluster.run(1200)
+    assert sources(cluster) == []
+    allow_a()
+    assert_completes(cluster, agent, a=2, b=2, c=2)
+
+
+def test_first_machine_waits_for_throttled_boots(cluster):
+    agent = sleeping_pool(cluster, "abc")
+    cluster.apply_group(bootSpacing="9m", maxSize=1)
+    agent.set_image("v2")
+    assert_completes(cluster, agent, within=1800, a=1, b=1, c=1)
+
+
+def test_power_cut_only_delays_the_second_wake(cluster):
+    agent = sleeping_pool(cluster, "ab")
+    allow = keep_off(cluster, "b")
+    agent.set_image("v2")
+    cluster.run(1000)
+    cluster.apply_group(ups=UPS_SPEC | {"resumeAfter": "0s"})
+    cluster.ups.report(BATTERY)
+    cluster.run(20)
+    allow()
+    cluster.run(300)
+    assert sources(cluster) == []
+    cluster.ups.report(MAINS)
+    assert_completes(cluster, agent, a=2, b=1)
+
+
+def test_machine_that_its_user_released_while_another_was_unavailable_is_woken_later(cluster):
+    agent = sleeping_pool(cluster, "ab")
+    allow, claim = keep_off(cluster, "b"), cluster.create_claim("a", Call.MANUAL)
+    agent.set_image("v2")
+    cluster.run(60)
+    cluster.delete_claim(claim, "DeletedByHand")
+    wait_until_off(cluster, within=120)
+    allow()
+    assert_completes(cluster, agent, a=2, b=1)
+
+
+def test_failed_boots_are_not_repeated_and_the_rollout_completes_after_the_repair(cluster):
+    agent = sleeping_pool(cluster, "abc")
+    for name in "bc":
+        cluster.make_unbootable(name)
+    agent.set_image("v2")
+    cluster.run(2400)
+    assert ([boots(cluster, name) for name in "abc"], sources(cluster)) == ([1, 1, 1], [])
+    for name in "bc":
+        cluster.make_bootable(name)
+        cluster.create_claim(name, Call.MANUAL)
+    cluster.until("rolled out", agent.is_rolled_out, within=150)
+
+
+def test_machine_that_leaves_after_the_rollout_does_not_keep_the_other_on(cluster):
+    agent = sleeping_pool(cluster, "ab")
+    agent.set_image("v2")
+    cluster.run(100)
+    keep_off(cluster, "b")
+    wait_until_off(cluster, within=300)
+
+
+def test_version_that_never_becomes_ready_is_given_up_after_the_machines_were_on_together(cluster):
+    agent = sleeping_pool(cluster, "ab")
+    allow = keep_off(cluster, "b")
+    agent.set_image("v2", NEVER_READY)
+    cluster.run(1000)
+    allow()
+    cluster.run(1200)
+    cluster.create_claim("b", Call.MANUAL)
+    cluster.run(120)
+    assert (boots(cluster, "a"), cluster.power("a")) == (2, "off")
+
+
+def test_machine_is_woken_at_most_three_times_if_another_keeps_leaving(cluster):
+    agent = sleeping_pool(cluster, "ab")
+    agent.set_image("v2", NEVER_READY)
+    for _ in range(4):
+        cluster.run(100)
+        allow = keep_off(cluster, "b")
+        cluster.run(1000)
+        allow()
+    assert boots(cluster, "a") == 3
