@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.actions.lookup import find_pool, list_slot_schedules
 from homelab_autoscaler.actions.pods import pods_to_evict
-from homelab_autoscaler.claim.sources import AUTOSCALER, SCHEDULE, WAKE_ON_DEMAND, is_in_target
+from homelab_autoscaler.claim.sources import AUTOSCALER, ROLLOUT, SCHEDULE, WAKE_ON_DEMAND, is_in_target, source_of
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.idle import stored_needing_pod
 from homelab_autoscaler.demand.plan import WakePlanner
@@ -50,16 +50,17 @@ def find_need(actor: Actor, slot: Node) -> Need | None:
         return None
     if lookup.is_claim_due(schedules, now):
         return Need(SCHEDULE, SCHEDULE.description)
-    if group is None or group.spec.wake_on_demand is None:
-        return _find_autoscaler_need(actor, slot) if group and group.reports_connected_autoscaler else None
     claims = actor.client.list(NodeClaim, slot.namespace).items
+    current = [claim for claim in claims if claim.slot_name == slot.name and claim.wants_machine]
+    is_on_demand = group is not None and group.spec.wake_on_demand is not None
+    if group is None or not (is_on_demand or any(source_of(claim) in {WAKE_ON_DEMAND, ROLLOUT} for claim in current)):
+        return _find_autoscaler_need(actor, slot) if group and group.reports_connected_autoscaler else None
     in_target = {claim.slot_name for claim in claims if is_in_target(claim) and claim.spec.request.group == group.name}
     if not group.uses_cluster_autoscaler and len(in_target - {slot.name}) < group.spec.min_size:
         return Need(WAKE_ON_DEMAND, f"minSize of pool {group.name}")
     try:
         pod = _find_needing_pod(actor, slot, group)
     except ApiError:  # For example, the actor may not list pods. The claim may still name one.
-        current = (claim for claim in claims if claim.slot_name == slot.name and claim.wants_machine)
         if not (pod := next(map(stored_needing_pod, current), "")):
             return Need(WAKE_ON_DEMAND, "a pod", is_certain=False)
     return Need(WAKE_ON_DEMAND, f"pod {pod}", pod) if pod else None

@@ -23,7 +23,7 @@ from homelab_autoscaler.claim.sources import ADOPTION, AUTOSCALER, MANUAL, sourc
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.annotation_values import read_time
-from homelab_autoscaler.slot.keep_off import find_keep_off
+from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
@@ -59,6 +59,8 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool)
         raise ActionError(f"cannot claim {slot.name}: it is paused. Set spec.paused of its slot to false.")
     elif keep_off := find_keep_off(slot, actor.clock.now()):
         raise ActionError(f"cannot claim {slot.name}: it is {keep_off.describe()}. Claim it by name instead.")
+    elif problem := unreadable_keep_off(slot):
+        raise ActionError(f"cannot claim {slot.name}: {problem}.")
     else:
         outcome = claims.create_claim(actor, slot, expires_at, annotations, force=force)
     if not force:

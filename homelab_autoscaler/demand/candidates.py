@@ -35,6 +35,7 @@ from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.ignored_pods import is_ignored
+from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -149,6 +150,8 @@ class Candidates:
         if not claim.committed and observed_power(node) is not PowerState.ON:
             if cut := find_power_cut(group):
                 return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {cut.message}")
+            if problem := unreadable_keep_off(entry.slot):
+                return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {problem}")
             if reason := self._why_frozen(group):
                 return reason
         if claim.phase is not ClaimPhase.READY:

@@ -40,7 +40,7 @@ class StuckDrain(NamedTuple):
     @property
     def condition(self) -> Condition:
         """The claim's `Idle` condition, without its transition time."""
-        message = f"unless pod {self.pods[0].key} leaves within {format_duration(_TIMEOUT)}, the release is given up"
+        message = f"unless pod {self.pods[0].key} leaves within {format_duration(_TIMEOUT)}, the shutdown is cancelled"
         return new_condition(ClaimCondition.IDLE, True, _DRAIN_STUCK, message)
 
 

@@ -16,7 +16,7 @@ from homelab_api.core import CoreNode
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, OnDrainTimeout, Reason
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import ROLLOUT, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.moves import Destinations
@@ -145,7 +145,16 @@ class Usage:
     def _is_replaced(self, slot: Node, pod: PodSummary) -> bool:
         """Return whether the pod gets a replacement, and is evicted only if that fits on another node."""
         is_expendable = is_ignored(pod, self.view.group_of(slot)) or pod.state.priority < self._priority_cutoff
-        return not is_expendable and _check_replacement(pod) is None
+        return not (is_expendable or self._is_on_only_for_rollout(slot)) and _check_replacement(pod) is None
+
+    def _is_on_only_for_rollout(self, slot: Node) -> bool:
+        """Return whether a rollout woke a machine that pods cannot wake. Its Jobs may finish, but its services stop."""
+        group, last = self.view.group_of(slot), slot.status.last_claim
+        if group is None or group.spec.wake_on_demand is not None or group.reports_connected_autoscaler:
+            return False
+        follows_rollout = last is not None and last.call is ROLLOUT.call
+        claims = (claim for claim in self.view.claims_of(slot) if claim.active)
+        return any(source_of(claim) is ROLLOUT or (follows_rollout and claim.is_successor) for claim in claims)
 
     def _may_wait_for_replacements(self, slot: Node) -> bool:
         """Return whether the drain can still be cancelled before `onTimeout: Force` deletes the remaining replicas."""
@@ -189,6 +198,8 @@ class Usage:
                 )
             yield _Eviction.ALWAYS
         yield _check_return(pod, self._drop_superseded(releases, pod), self.now)
+        if self._is_on_only_for_rollout(slot) and _check_replacement(pod) is None:
+            yield _Eviction.ALWAYS
         if safe_to_evict != "true":
             yield _check_local_data(pod)
         if pod.state.priority < self._priority_cutoff:

@@ -9,6 +9,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
+from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -19,13 +20,17 @@ if TYPE_CHECKING:
 def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     """Return whether the kubelet runs, and has started or resumed since the record's boot ID was stored.
 
-    A suspend keeps the boot ID, so a new transition of the Ready condition to True counts too.
+    A suspend keeps the boot ID, so a new transition of the Ready condition to True counts too. After the operator's
+    suspend, so does one to False, which a kubelet reports first if it restarts on resume.
     """
     node = snapshot.node
     if node is None or not snapshot.is_kubelet_running:
         return False
     if snapshot.is_foreign_node:
         return False
+    is_suspended = record.state is PowerOnState.SHUT_DOWN and snapshot.slot.may_suspend
+    if is_suspended and record.since and _ready_changed_at(node, "False") > format_time(record.since):
+        return True
     return boot_key(node) != record.previous_boot_id or (
         record.previous_ready_change_at != ""
         and _ready_changed_at(node, "True") not in {"", record.previous_ready_change_at}

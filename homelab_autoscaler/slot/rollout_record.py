@@ -46,6 +46,6 @@ class RolloutRecord(Record):
     finished: list[str] = field(default_factory=list)
     """The current versions of the DaemonSets that no longer wake the machine."""
     postponed: dict[str, int] = field(default_factory=dict)
-    """How often each rollout has ended without another machine. It is retried when all its machines can be on."""
+    """How often each rollout has ended while another of its machines was off. It is retried when all can be on."""
     wakes: dict[str, RolloutWake] = field(default_factory=dict)
     """The rollouts that have woken the machine in the last 24 hours."""

@@ -348,9 +348,11 @@ class Node(TolerantObject):
             return True
         policy = group.spec.node_objects if group else NodeObjects.AUTO
         # A new Node gets another pod CIDR, which the network bridge of a resumed machine rejects.
-        return policy is NodeObjects.KEEP or (policy is NodeObjects.AUTO and self._may_suspend())
+        return policy is NodeObjects.KEEP or (policy is NodeObjects.AUTO and self.may_suspend)
 
-    def _may_suspend(self) -> bool:
+    @property
+    def may_suspend(self) -> bool:
+        """Whether the slot sets `power.sleep`, or its shutdown command looks like a suspend."""
         power, script = self.spec.power, self.spec.shutdown_pod_spec
         steps = [settings for path, _, settings in (power.drivers() if power else ()) if ".shutdown." in path]
         commands = [step.get(field) for step in steps for field in _COMMAND_FIELDS]

@@ -24,7 +24,7 @@ def how_to_unblock(view: ClusterView, slot: Node, now: datetime) -> str:
     if is_killed or is_pool_blocked or slot.spec.paused or view.availability(slot).reclaimed:
         return f"Run `homelab-autoscaler explain {slot.name}` to see how to make the machine available"
     effect = ", which ends the keep-off" if find_keep_off(slot, now) else ""
-    return f"Resolve that, or run {_claim_command(view, slot.name, [slot])}{effect}"
+    return f"To boot it now, run {_claim_command(view, slot.name, [slot])}{effect}"
 
 
 def how_to_claim_pool(view: ClusterView, group: Group, now: datetime) -> str:

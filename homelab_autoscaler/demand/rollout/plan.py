@@ -26,7 +26,9 @@ from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at, i
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.ignored_pods import is_ignored
+from homelab_autoscaler.slot.moved_pods import owner_uid
 from homelab_autoscaler.slot.power_cut import unclaimed_since_resume
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.rollout_record import ActiveRollout, RolloutRecord, RolloutWake
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
@@ -225,7 +227,7 @@ class RolloutPlanner:
             elif rollout.needs_node and all(self._can_join(other, key) for other in self._others(machine, key)):
                 self._start(machine, rollout, new)
             elif rollout.needs_node:
-                self._report(machine, rollout, self._why_unavailable(machine) or "waits until the others can be on too")
+                self._report(machine, rollout, self._why_unavailable(machine) or "waits until all machines can be on")
         else:
             is_done = machine.is_on and (rollout.is_available or not rollout.needs_node)
             if rollout.needs_node and (machine.is_requested or not is_done):
@@ -310,8 +312,14 @@ class RolloutPlanner:
         return reason and f"is not woken, because {reason}"
 
     def _why_limited(self, machine: _Machine, rollout: Rollout) -> str:
-        if was_forced_off(rollout, ShutdownRecord.read(machine.inputs.slot)):
-            return "was forced off although this workload tolerates its drain"
+        shutdown = ShutdownRecord.read(machine.inputs.slot)
+        if was_forced_off(rollout, shutdown):
+            return "is not woken for this pod, because it was forced off"
+        if isinstance(rollout.owner, PodSummary) and machine.group.spec.wake_on_demand is None:
+            power_on = PowerOnRecord.read(machine.inputs.slot)
+            was_drained = owner_uid(rollout.owner) in shutdown.evicted_once
+            if was_drained or (power_on is not None and power_on.state is not PowerOnState.SHUT_DOWN):
+                return "is not woken for this pod, because a user may have powered it off"
         if earlier := machine.record.wakes.get(rollout.key):
             if rollout.key in machine.record.postponed:
                 return ""

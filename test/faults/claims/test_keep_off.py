@@ -11,7 +11,7 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
-from homelab_autoscaler.actions import claims, keep_offs
+from homelab_autoscaler.actions import claims, keep_offs, pool_claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.slot.freeze import Freeze
@@ -148,6 +148,19 @@ def test_unreadable_value_blocks_boots_until_it_is_removed(cluster, request_mach
     assert (cluster.commands(), cluster.slot().status.last_claim) == ([], None)
     undo(cluster)
     wait_until_ready(cluster)
+
+
+@pytest.mark.exhaustive
+def test_pod_does_not_wait_for_a_claim_that_an_unreadable_value_blocks(cluster):
+    add_machine(cluster, wakeOnDemand={})
+    cluster.add_machine("other", slot={"nodeCapacity": CAPACITY})
+    cluster.annotate(cluster.slot(), {KeepOff.annotation: "false"})
+    with pytest.raises(ActionError, match="--undo"):
+        pool_claims.claim(alice(cluster), cluster.slot(), None, force=False)
+    cluster.create_claim(call=Call.MANUAL)
+    create_pending_pod(cluster.client, "p")
+    cluster.run(30)
+    assert (cluster.commands(), cluster.commands("other")) == ([], ["on"])
 
 
 def test_claim_command_removes_an_unreadable_value(cluster):

@@ -254,3 +254,16 @@ def test_node_is_kept_if_the_command_suspends_although_sleep_is_not_set(shutdown
     spec = script if isinstance(shutdown, str) else {"power": {"shutdown": shutdown}}
     slot = Node.from_json({"metadata": {"name": "m"}, "spec": {"kubernetesNodeName": "m", **spec}})
     assert slot.keeps_node(None) == is_kept
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("node_objects", ["Auto", "Delete"])
+def test_owner_keeps_a_machine_whose_kubelet_restarts_on_resume(cluster, node_objects):
+    cluster.apply_group(nodeObjects=node_objects)
+    slot = redfish_slot_spec("m", sleep="restart") | {"killIfCommands": ["game"]}
+    cluster.add_machine(slot=slot, boot_seconds=5, suspends=True, restarts_kubelet=True)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
+    cluster.run(600)
+    cluster.press_power_button()
+    cluster.run(100)
+    assert (cluster.commands(), cluster.power()) == (["on", "off", "on"], "up")
