@@ -325,11 +325,10 @@ def _prune(value: Any, last_applied: FieldSet, still_owned: FieldSet, shape: Sha
             if not key.startswith("f:") or name not in value:
                 continue
             child = shape.field(name) if shape else None
-            if key not in still_owned:
-                if _prune_child(value[name], last_applied[key], still_owned={}, shape=child, is_owned=False):
-                    del value[name]
-            elif last_applied[key]:
-                _prune_child(value[name], last_applied[key], still_owned[key], child, is_owned=True)
+            if key in still_owned or name == "metadata":  # The name and UID have no owner.
+                _prune(value[name], last_applied[key], still_owned.get(key, {}), child)
+            else:
+                del value[name]  # Together with the defaults in it.
     elif isinstance(value, list) and shape is not None:
         for key in list(last_applied):
             if key == ".":
@@ -343,16 +342,6 @@ def _prune(value: Any, last_applied: FieldSet, still_owned: FieldSet, shape: Sha
                 del value[index]
             elif last_applied[key]:
                 _prune(value[index], last_applied[key], still_owned[key], shape.items)
-
-
-def _prune_child(
-    value: Any, last_applied: FieldSet, still_owned: FieldSet, shape: Shape | None, *, is_owned: bool
-) -> bool:
-    """Prune inside a field, and return whether to delete the field itself: it is unowned, and a leaf or now empty."""
-    if not last_applied:
-        return not is_owned
-    _prune(value, last_applied, still_owned, shape)
-    return not is_owned and not value
 
 
 def equal_ignoring_timestamps(first: JsonObject, second: JsonObject) -> bool:
