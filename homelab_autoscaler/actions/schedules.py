@@ -64,6 +64,7 @@ def skip(actor: Actor, machine: ScheduledMachine) -> Outcome:
         raise ActionError(
             f'cannot skip a window of schedule "{machine.name}": {machine.spec.schedule.provider_label} reports only '
             f"whether it is active now. To keep the machine out until a given time, run: kubectl annotate --overwrite "
+            "--field-manager=manual "  # Flux removes the fields of kubectl's default field manager.
             f"-n {machine.namespace} scheduledmachine {machine.name} {ANNOTATION_OVERRIDE}={example}"
         )
     return _override(actor, machine, skip_window)

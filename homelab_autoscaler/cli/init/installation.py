@@ -15,7 +15,7 @@ from homelab_autoscaler.install.lookup import find_operator_namespace, find_oper
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
 from homelab_autoscaler.install.power_method import PLACEHOLDER, Operation, driver_schema
-from homelab_autoscaler.runtime import ApiError, ForbiddenError, InvalidError, KindNotServedError, NotFoundError
+from homelab_autoscaler.runtime import ApiError, Client, ForbiddenError, InvalidError, KindNotServedError, NotFoundError
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ class Installation:
     """A cluster with a running operator.
 
     Attributes:
+        as_kubectl: The client for objects that may later be in Git. See `ownership.py`.
         command: Returns a command line to suggest to the user.
         namespace: The pools' namespace.
         timeout: Seconds to wait for each result from the operator.
@@ -41,6 +42,9 @@ class Installation:
     def __init__(self, cluster: Cluster, timeout: float) -> None:
         client, clock = cluster.client, cluster.clock
         self.client = client
+        self.as_kubectl = Client(
+            client.config, clock, transport=client.transport, field_manager="kubectl-client-side-apply"
+        )
         self.clock = clock
         self.command = cluster.command
         self.namespace = cluster.single_namespace()

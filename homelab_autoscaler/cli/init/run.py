@@ -6,7 +6,6 @@ command can be run again to add machines or their activity checks, to apply a fi
 
 from __future__ import annotations
 
-import json
 import os
 from dataclasses import dataclass
 from functools import partial
@@ -31,6 +30,7 @@ from homelab_autoscaler.cli.init.autoscaling import (
     wake_for,
 )
 from homelab_autoscaler.cli.init.discovery import lookup_slot
+from homelab_autoscaler.cli.init.ownership import add_to_slot, create_from_file, find_gitops_tool
 from homelab_autoscaler.cli.init.preview import preview_pods
 from homelab_autoscaler.cli.init.settings import DeviceForm
 from homelab_autoscaler.cli.init.verification import (
@@ -46,9 +46,7 @@ from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_
 from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, PowerMethod, suggested_methods
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
-from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
@@ -61,7 +59,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.power.request import DriverStep
 
 _POLL_INTERVAL: Final = 0.5
-_LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _METHOD_DESCRIPTIONS: Final = {
     "wakeOnLan+ssh": "Wake-on-LAN, shut down over SSH (most PCs)",
     "ssh+ssh": "a command on another host, such as a hypervisor or a router",
@@ -393,21 +390,21 @@ class Init:
 
     def _apply_checks(self, slots: Sequence[Node], again: str) -> None:
         """Add the checks to the slots that are in the cluster, if the user agrees."""
-        client, namespace = self._installation.client, self._installation.namespace
+        # Flux would remove an uncommitted check. Argo CD would not apply a committed one, and so never remove it.
+        for slot in slots:
+            if tool := find_gitops_tool(slot):
+                self._terminal.print(
+                    f"{tool} manages {slot.name}. Its activity check is not active until you commit it to Git."
+                )
+        slots = [slot for slot in slots if not find_gitops_tool(slot)]
         if slots and not self._may_apply(f"the activity check of {', '.join(slot.name for slot in slots)}"):
             self._terminal.print("The activity check is not active yet. Commit it to Git, or apply it with:")
             self._terminal.print(f"  {again} --apply")
             return
         for slot in slots:
             fields = {ACTIVITY_CHECK: self._added_checks[slot.name]}
-            patch: JsonObject = {"spec": fields}
-            last_applied = slot.metadata.annotations.get(_LAST_APPLIED)
-            if last_applied and self._find_spec(slot.name, self._read_file()).get(ACTIVITY_CHECK):
-                # This lets `kubectl apply` remove the check after the user deletes it from the file.
-                body = json.loads(last_applied)
-                body["spec"] |= fields
-                patch["metadata"] = {"annotations": {_LAST_APPLIED: json.dumps(body)}}
-            if client.patch(Node, slot.name, namespace, MergePatch(patch)).spec.activity_check is None:
+            is_in_file = bool(self._find_spec(slot.name, self._read_file()).get(ACTIVITY_CHECK))
+            if add_to_slot(self._installation, slot, fields, is_in_file=is_in_file).spec.activity_check is None:
                 raise CommandError(
                     "the cluster does not support spec.activityCheck. Upgrade the operator and its CRDs."
                 )
@@ -460,7 +457,7 @@ class Init:
             self._terminal.print("Printed the new Secrets. Encrypt or apply them now, because init keeps no copy.")
             return False
         for body in secrets:
-            self._installation.client.create_json(Secret, body, self._installation.namespace)
+            self._installation.as_kubectl.create_json(Secret, body, self._installation.namespace)
             self._terminal.print(
                 f"Created Secret {body['metadata']['name']} in namespace {self._installation.namespace}."
             )
@@ -481,15 +478,7 @@ class Init:
         for kind, names in needed.items():
             for body in (*self._in_file, *self._to_write):
                 if body["kind"] == kind.resource.kind and body["metadata"]["name"] in names:
-                    # With this annotation, a later `kubectl apply` of the file prints no warning.
-                    annotations = body["metadata"].get("annotations", {}) | {_LAST_APPLIED: json.dumps(body)}
-                    if kind is Node and self._installation.is_ready(body["spec"]["kubernetesNodeName"]):
-                        # One write creates the slot and requests its claim, so an interrupt cannot separate them.
-                        annotations |= PowerTest(self._installation.clock.now(), untested=True).to_annotation()
-                    metadata = body["metadata"] | {"annotations": annotations}
-                    self._installation.client.create_json(
-                        kind, body | {"metadata": metadata}, self._installation.namespace
-                    )
+                    create_from_file(self._installation, kind, body)
         self._wait_until_ready(slots)
         return True
 

@@ -1,0 +1,67 @@
+"""Writes objects as `kubectl apply` does, so that Git alone decides once a GitOps tool has applied them.
+
+Server-side apply keeps a deleted field while another field manager owns it. Flux and Argo CD take over only the fields
+of kubectl. See https://kubernetes.io/docs/reference/using-api/server-side-apply/#field-management.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.runtime import JsonPatch, MergePatch, PatchTestError
+from homelab_autoscaler.slot.power_test import PowerTest
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject, KubeObject
+    from homelab_autoscaler.cli.init.installation import Installation
+
+_LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
+_TOOL_BY_KEY: Final = {
+    "kustomize.toolkit.fluxcd.io/name": "Flux",
+    "helm.toolkit.fluxcd.io/name": "Flux",
+    "argocd.argoproj.io/tracking-id": "Argo CD",
+    "argocd.argoproj.io/instance": "Argo CD",
+    "app.kubernetes.io/instance": "Argo CD or a similar tool",  # The default before Argo CD 3.
+}
+
+
+def find_gitops_tool(slot: Node) -> str | None:
+    """Return the name of the GitOps tool that has applied the slot, or None."""
+    keys = slot.metadata.labels | slot.metadata.annotations
+    return next((tool for key, tool in _TOOL_BY_KEY.items() if key in keys), None)
+
+
+def create_from_file(installation: Installation, kind: type[KubeObject], body: JsonObject) -> None:
+    """Create a Group or slot. The machine of a slot, if it is running, stays on until its power test passes."""
+    namespace, now = installation.namespace, installation.clock.now()
+    annotations = body["metadata"].get("annotations", {}) | {_LAST_APPLIED: json.dumps(body)}
+    is_running = kind is Node and installation.is_ready(body["spec"]["kubernetesNodeName"])
+    if is_running:
+        # One write creates the slot and requests its claim, so an interrupt cannot separate them.
+        annotations |= PowerTest(now - timedelta(seconds=1), untested=True).to_annotation()
+    metadata = body["metadata"] | {"annotations": annotations}
+    installation.as_kubectl.create_json(kind, body | {"metadata": metadata}, namespace)
+    if is_running:
+        # The request is not in Git, so a takeover would remove it. Changing its value makes the CLI its owner.
+        path = f"/metadata/annotations/{PowerTest.annotation.replace('/', '~1')}"
+        operations = [
+            {"op": "test", "path": path, "value": annotations[PowerTest.annotation]},
+            {"op": "replace", "path": path, "value": PowerTest(now, untested=True).serialize()},
+        ]
+        with suppress(PatchTestError):  # The operator has already created the claim.
+            installation.client.patch(Node, metadata["name"], namespace, JsonPatch(operations))
+
+
+def add_to_slot(installation: Installation, slot: Node, fields: JsonObject, *, is_in_file: bool) -> Node:
+    """Add fields to the spec of a slot in the cluster, and return the result."""
+    patch: JsonObject = {"spec": fields}
+    if is_in_file and (last_applied := slot.metadata.annotations.get(_LAST_APPLIED)):
+        # This lets `kubectl apply` remove the fields after the user deletes them from the file.
+        body = json.loads(last_applied)
+        body["spec"] |= fields
+        patch["metadata"] = {"annotations": {_LAST_APPLIED: json.dumps(body)}}
+    return installation.as_kubectl.patch(Node, slot.name, installation.namespace, MergePatch(patch))
