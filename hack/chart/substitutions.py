@@ -44,6 +44,8 @@ def _flag_values(flag: str) -> Inline:
 _POD = "spec template spec"
 _CONTAINER = f"{_POD} containers 0"
 _RESOURCE_POLICY = "metadata annotations helm.sh/resource-policy"
+# Argo CD observes the resource policy when an Application is deleted, but not when it prunes. It prunes no CRDs.
+_SYNC_OPTIONS = "metadata annotations argocd.argoproj.io/sync-options"
 _NAME_LABEL = '"app.kubernetes.io/name":"%s"'
 _PROMETHEUS_SERVERS = ".Values.prometheusSchedules.servers"
 _EACH_PROMETHEUS = f"range $name, $server := {_PROMETHEUS_SERVERS}"
@@ -155,7 +157,7 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     # Power driver Jobs use the operator's image.
     ("ServiceAccount", f"{MANAGER}-job"): {"imagePullSecrets": Block(".Values.imagePullSecrets")},
     ("CustomResourceDefinition", "*"): {_RESOURCE_POLICY: InAction("if .Values.crds.keep", "keep")},
-    ("Namespace", POOLS_NAMESPACE): {_RESOURCE_POLICY: "keep"},
+    ("Namespace", POOLS_NAMESPACE): {_RESOURCE_POLICY: "keep", _SYNC_OPTIONS: "Prune=false"},
     **{
         (kind, policy.name): {_RESOURCE_POLICY: InAction("if .Values.wakeOnLan.enabled", "keep")}
         for kind in ("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding")

@@ -59,7 +59,8 @@ def render(helm):
 def without_helm_metadata(body):
     for part in ("labels", "annotations"):
         entries = body["metadata"].pop(part, None) or {}
-        if kept := {key: value for key, value in entries.items() if not re.match(r"helm\.sh/|.*/managed-by$", key)}:
+        only_in_chart = r"helm\.sh/|argocd\.|.*/managed-by$"
+        if kept := {key: value for key, value in entries.items() if not re.match(only_in_chart, key)}:
             body["metadata"][part] = kept
     return body
 

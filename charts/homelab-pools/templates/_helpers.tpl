@@ -4,6 +4,7 @@ namespace: {{ .Values.namespace | quote }}
 {{- if .Values.keep }}
 annotations:
   helm.sh/resource-policy: keep
+  argocd.argoproj.io/sync-options: Prune=false
 {{- end }}
 labels:
   app.kubernetes.io/managed-by: {{ .Release.Service }}

@@ -16,6 +16,7 @@ metadata:
   name: '{{ $pools }}'
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
 {{- end }}
 {{- end }}
 {{- end }}

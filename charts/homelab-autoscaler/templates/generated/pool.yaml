@@ -24,6 +24,7 @@ metadata:
   name: '{{ .Values.pools.namespace }}'
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
 {{- end }}
 ---
 apiVersion: v1
