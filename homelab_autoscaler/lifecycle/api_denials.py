@@ -26,7 +26,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.core import Job, Pod, devices
+from homelab_api.core import ConfigMap, Job, Pod, devices
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.failing_writes import FailureStreaks
 from homelab_autoscaler.runtime.errors import (
@@ -516,8 +516,8 @@ def denial_reason(error: ApiError) -> str:
 def _should_track(request: RequestInfo, error: ApiError) -> bool:
     if isinstance(error, NotFoundError | ConflictError | DeadlineExceededError) or not is_persistent_error(error):
         return False
-    if request.kind.resource.group == devices.GROUP:
-        return False  # The operator works without the DRA API.
+    if request.kind.resource.group == devices.GROUP or (request.kind is ConfigMap and request.is_read):
+        return False  # The operator works without the DRA API, and AgentNotReady reports a missing reclaim agent.
     # For reads, only missing permissions and unserved kinds count. An older API server rejects a field selector that it
     # does not know with 400, which is not a denial.
     return not request.is_read or isinstance(error, ForbiddenError | KindNotServedError)

@@ -50,7 +50,7 @@ def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
         return True
     if snapshot.power is PowerState.ON and snapshot.activity.due_since and snapshot.activity.recently_used:
         return True
-    if snapshot.power is PowerState.ON and unusable_node_wait(snapshot):
+    if snapshot.power is PowerState.ON and (unusable_node_wait(snapshot) or snapshot.return_grace_until):
         return True
     if snapshot.power is PowerState.OFF and find_claim_to_renew(snapshot.slot, snapshot.claims):
         return False
@@ -63,6 +63,9 @@ def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> 
     problems = [entry for entry in conditions if SlotCondition.severity(entry) is Severity.PROBLEM]
     # A missing reclaim agent never explains why a machine is not in its intended state.
     problems = [entry for entry in problems if entry.type != SlotCondition.AGENT_NOT_READY]
+    if snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine:
+        # Neither does a pending shutdown of a requested machine. It appears during a boot if the claim cache lags.
+        problems = [entry for entry in problems if entry.type != SlotCondition.SHUTDOWN_PENDING]
     if cause := next((entry for entry in problems if not is_as_intended or entry.type in _STATE_UNCERTAIN), None):
         return new_condition(SlotCondition.READY, False, cause.type, cause.message)
     waits = (entry.message for entry in conditions if entry.type in _WAITS and entry.status == "True")

@@ -126,7 +126,7 @@ def test_reclaimed_slot_is_deleted_even_if_uncordon_is_denied(cluster):
 @pytest.mark.exhaustive
 def test_new_slot_does_not_inherit_denials_of_deleted_slot_with_same_name(cluster):
     cluster.add_machine(slot={"killIfCommands": ["steam"]}, boot_seconds=3.0)
-    cluster.plane.server.faults.add(Fault(kind="error", code=403, resource="/configmaps", user="*homelab:manager"))
+    cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/configmaps"))
     claim = cluster.claim_and_wait_until_ready()
     cluster.run(600)
     assert cluster.condition(cluster.slot(), "RequestDenied").status == "True"

@@ -108,3 +108,20 @@ def machines_still_on(cluster):
     return {
         machine.node: machine.power for machine in powered_on_machines(read_remaining_objects(cluster.client, "lab"))
     }
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("order", ["a", "b"])
+@pytest.mark.parametrize(("slot", "commands"), [({}, ["off"]), ({"killIfCommands": ["steam"]}, [])])
+def test_foreground_deletion_by_argo_cd_powers_off_unless_the_owner_powered_on(cluster, order, slot, commands):
+    cluster.shuffle(order)
+    cluster.restart()
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(on=True, create_slot=False)
+    cluster.run(120)
+    cluster.client.create_json(Node, cluster.slot_body("m", **slot), "lab")
+    cluster.until("adopted", lambda: cluster.slot().status.phase == "ready")
+    cluster.client.delete(Group, "pool", "lab", propagation="Foreground")
+    cluster.client.delete(Node, "m", "lab", propagation="Foreground")
+    cluster.until("the pool is gone", lambda: not cluster.slot() and not cluster.get(Group, "pool"), within=600)
+    assert cluster.commands() == commands

@@ -1,13 +1,20 @@
 """The Ready condition of every resource is True in its intended state, whether the machine is on or off."""
 
+import re
 from dataclasses import replace
 
 import pytest
+from installed.argocd import HEALTH_CHECKS
 
 from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
+from kube_sandbox.apiserver import Fault
+
+ALWAYS = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}
 
 
 def state(obj, condition_type="Ready"):
@@ -68,6 +75,14 @@ def test_slot_is_ready_again_once_machine_is_off_after_failed_boot(cluster):
     assert state(cluster.slot()) == "True InIntendedState"
 
 
+def test_schedule_is_ready_while_its_machine_is_kept_off_in_a_window(cluster):
+    cluster.add_machine()
+    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    cluster.apply_schedule(schedule=ALWAYS)
+    cluster.run(5)
+    assert state(cluster.scheduled_machine()) == "True SlotBusy"
+
+
 def test_objects_with_broken_references_are_not_ready_although_nothing_is_requested(cluster):
     cluster.add_machine(group="missing")
     cluster.apply_schedule(slot="missing")
@@ -103,6 +118,9 @@ def test_reclaim_and_its_slot_are_ready_once_owner_has_machine(cluster):
     cluster.client.create_json(NodeReclaim, body, "lab")
     cluster.run(30)
     assert (state(cluster.get(NodeReclaim, "m")), state(cluster.slot())) == ("True InIntendedState",) * 2
+    cluster.client.delete(NodeReclaim, "m", "lab")
+    cluster.run(30)
+    assert (state(cluster.slot(), "Waiting"), state(cluster.slot())) == ("True ReturnGrace", "True InIntendedState")
 
 
 def test_new_objects_do_not_count_as_ready_before_operator_has_seen_them(cluster):
@@ -130,3 +148,38 @@ def test_ready_message_names_the_requester_or_the_wait(cluster):
     cluster.client.delete(NodeClaim, claim.name, claim.namespace)
     cluster.run(5)
     assert message() == cluster.condition(cluster.slot(), "Waiting").message
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("seconds", [8, 150], ids=["interrupted", "completed"])
+@pytest.mark.parametrize("slot", [None, {"killIfCommands": ["steam"]}])
+def test_no_status_is_degraded_for_argo_cd_during_keep_off_and_reclaim(cluster, seconds, slot):
+    cluster.shuffle("a")
+    cluster.restart()
+    # Without the reclaim agent, the operator has no Role for the agent's ConfigMaps.
+    cluster.plane.server.faults.add(Fault(kind="error", code=403, resource="/configmaps", user="*homelab:manager"))
+    cluster.add_machine(slot=slot)
+    cluster.apply_schedule(schedule=ALWAYS)
+    enable = MergePatch({"spec": {"schedule": {"enabled": True}}})
+    reclaim = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
+    cluster.run(150)
+    start = len(cluster.writes())
+    for step in (
+        lambda: cluster.annotate(cluster.slot(), KeepOff().to_annotation()),
+        lambda: cluster.annotate(cluster.slot(), {KeepOff.annotation: None}),
+        lambda: cluster.client.create_json(NodeReclaim, reclaim, "lab"),
+        lambda: cluster.client.patch(ScheduledMachine, "hours", "lab", enable),
+        lambda: cluster.client.delete(NodeReclaim, "m", "lab"),
+    ):
+        step()
+        cluster.run(seconds)
+    cluster.until("the machine is back", lambda: state(cluster.scheduled_machine()) == "True MachineReady")
+
+    progressing = re.findall(r"(\w+) = true", HEALTH_CHECKS.read_text())
+    assert not {
+        (write.resource, entry["reason"])
+        for write in cluster.writes()[start:]
+        if write.namespace == "lab" and write.resource in {"groups", "nodes", "scheduledmachines"}
+        for entry in write.after["status"].get("conditions", [])
+        if entry["type"] == "Ready" and entry["status"] != "True" and entry["reason"] not in progressing
+    }

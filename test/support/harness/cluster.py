@@ -87,6 +87,9 @@ def quick_settings() -> Settings:
 class HarnessCluster:
     """A control plane that several tests can share. Use it as a context manager."""
 
+    # On a busy machine a simulated kubelet can be seconds late. That must not count as a missing heartbeat.
+    timings = replace(Timings().scaled(TIME_FACTOR), node_grace=4.0)
+
     def __init__(
         self,
         folder: Path,
@@ -105,9 +108,7 @@ class HarnessCluster:
         """
         self._folder = folder
         self._room = MachineRoom()
-        # On a busy machine a simulated kubelet can be seconds late. That must not count as a missing heartbeat.
-        timings = replace(Timings().scaled(TIME_FACTOR), node_grace=4.0)
-        simulators = SimulatorOptions(timings=timings, companions=(self._room, *companions))
+        simulators = SimulatorOptions(timings=self.timings, companions=(self._room, *companions))
         self._assets = None if embedded else real_assets()
         self._cluster = (
             AttachedCluster(self._assets, simulators)
