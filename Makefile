@@ -76,8 +76,8 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit (SUIT
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
 	@failed=0; for suite in short slow exhaustive; do $(MAKE) --no-print-directory test SUITE=$$suite || failed=1; done; \
 	$(MAKE) --no-print-directory parallel-checks SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
-		CHECKS="test-cluster test-partners test-security test-home-assistant test-chart test-runtime test-monitoring \
-		test-web-ui test-kinds test-scheduler test-newest-python fuzz" || failed=1; \
+		CHECKS="test-cluster test-partners test-security test-argocd test-home-assistant test-chart test-runtime \
+		test-monitoring test-web-ui test-kinds test-scheduler test-newest-python fuzz" || failed=1; \
 	$(MAKE) --no-print-directory bench BRIEF=1 ARGS= || failed=1; \
 	exit $$failed
 
@@ -218,6 +218,16 @@ test-chart: real-server helm $(INSTALLED)-chart
 		-k 'not $(if $(SAMPLE),test_a_release,test_a_release_adopts) and not test_health_checks'
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks' \
 		$(if $(SAMPLE),-m 'chart and not exhaustive')
+
+ARGOCD := $(abspath $(VENV))/argocd
+
+# Sync the chart and pools with a real Argo CD, which renders charts with Helm 3 (needs micromamba).
+.PHONY: test-argocd
+test-argocd: real-server
+	@command -v git >/dev/null || $(call apt,git)
+	@test -x $(ARGOCD)/bin/argocd || $(CONDA) $(ARGOCD) argocd-cli=3.4.3 kubernetes-helm=3.19.0 redis-server=8.8.0
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PATH="$(ARGOCD)/bin:$$PATH" \
+		$(BIN)/python -m pytest -m argocd test/argocd $(ARGS)
 
 # Test what each actor of the threat model can do, on a real API server (needs root and micromamba).
 .PHONY: test-security
