@@ -6,8 +6,9 @@ import uuid
 import pytest
 import yaml
 
-from homelab_api.v2alpha1 import Group
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.runtime import ApplyPatch, MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.power_test import PowerTest
@@ -31,8 +32,7 @@ def apply_like_flux(cluster, *bodies):
     """
     for body in bodies:
         body["metadata"].setdefault("labels", {})["kustomize.toolkit.fluxcd.io/name"] = "homelab-pools"
-        text = json.dumps(body)
-        live = cluster.kubectl("get", "-f-", "-ojsonpath={..managedFields}", stdin=text).stdout
+        live = cluster.kubectl("get", "-f-", "-ojsonpath={..managedFields}", stdin=json.dumps(body)).stdout
         own = {"manager": FLUX, "operation": "Apply", "apiVersion": body["apiVersion"], "fieldsType": "FieldsV1"}
         entries = [own]
         for entry in json.loads(live):
@@ -40,9 +40,11 @@ def apply_like_flux(cluster, *bodies):
                 own["fieldsV1"] = union(own.get("fieldsV1", {}), entry["fieldsV1"])
             else:
                 entries.append(entry)
-        patch = json.dumps({"metadata": {"managedFields": entries}})
-        cluster.kubectl("patch", "-f-", "--type=merge", f"--patch={patch}", stdin=text)
-        cluster.kubectl("apply", "-f-", "--server-side", "--force-conflicts", f"--field-manager={FLUX}", stdin=text)
+        target = {"Group": Group, "Node": Node}[body["kind"]], body["metadata"]["name"], POOLS_NAMESPACE
+        annotations = {"kubectl.kubernetes.io/last-applied-configuration": None}
+        cluster.client.patch(*target, MergePatch({"metadata": {"managedFields": entries, "annotations": annotations}}))
+        # `kubectl apply --server-side` would take over more managers than Flux does.
+        cluster.client.patch(*target, ApplyPatch(body, field_manager=FLUX, force=True))
 
 
 @pytest.fixture(scope="module")
