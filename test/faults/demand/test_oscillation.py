@@ -1,9 +1,7 @@
 """CronJobs do not make wake on demand power-cycle machines. The boots come from the power ledger."""
 
-from itertools import pairwise
-
 import pytest
-from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, SETTINGS, Machine, Task, cron, replay
+from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, Machine, Task, cron, replay
 
 MACHINES = [Machine("a"), Machine("b")]
 RUN_SECONDS = 30
@@ -28,13 +26,7 @@ def test_cron_job_that_arrives_during_the_shutdown_waits_for_the_same_machine():
     assert sum(pod.started is not None for pod in result.pods) == len(tasks)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("seconds", "expected"), [(45 * MINUTE, [30]), pytest.param(4 * HOUR, [30, 60, 70], marks=pytest.mark.exhaustive)]
-)
-def test_crash_looping_cron_job_boots_ever_more_rarely(monkeypatch, seconds, expected):
-    monkeypatch.setattr("virtual.workload.SETTINGS", SETTINGS.model_copy(update={"wake_backoff_max": 70.0 * MINUTE}))
-    _, result = run_cron_job(20 * MINUTE, seconds, pinned_to="a", fails=True)
-    assert {boot.machine for boot in result.boots} == {"a"}
-    pauses = [round((later.on - earlier.released) / MINUTE) for earlier, later in pairwise(result.boots)]
-    assert pauses == expected
+@pytest.mark.exhaustive
+def test_cron_job_that_fails_gets_one_boot_for_each_run():
+    tasks, result = run_cron_job(20 * MINUTE, 45 * MINUTE, pinned_to="a", fails=True)
+    assert [boot.machine for boot in result.boots] == ["a"] * len(tasks)
