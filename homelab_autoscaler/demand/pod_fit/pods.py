@@ -62,6 +62,7 @@ class PodState(NamedTuple):
         scheduled_at: When the pod was bound to its node, or None.
         has_restarted: Whether a container has been restarted.
         has_failed_run: Whether a container has run and exited with an error.
+        has_kubelet_status: Whether a kubelet has reported on the pod.
         awaits_kubelet: Whether the scheduler has bound the pod, and no kubelet has reported on it yet.
     """
 
@@ -83,6 +84,7 @@ class PodState(NamedTuple):
     scheduled_at: datetime | None = None
     has_restarted: bool = False
     has_failed_run: bool = False
+    has_kubelet_status: bool = False
     awaits_kubelet: bool = False
 
 
@@ -255,6 +257,7 @@ def _state_of(pod: PodManifest) -> PodState:
         else None,
         has_restarted=any(entry.restart_count for entry in statuses),
         has_failed_run=any(entry.state.terminated.is_failed_run for entry in statuses),
+        has_kubelet_status="Initialized" in conditions or pod.status.phase == "Running",
         # A pod that was created with `nodeName` has no PodScheduled condition until a kubelet adds all conditions.
         awaits_kubelet=bool(spec.node_name) and scheduled is not None and "Initialized" not in conditions,
     )

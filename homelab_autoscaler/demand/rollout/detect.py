@@ -85,10 +85,14 @@ def find_pod_rollouts(pods: Iterable[PodSummary]) -> Iterator[Rollout]:
     # A StatefulSet replaces a terminating pod only after the kubelet has confirmed its end.
     pods = (pod for pod in pods if is_workload(pod) and (not pod.deleting or pod.controller_kind == "StatefulSet"))
     for controller, own in _by_controller(pods).items():
-        # A pod that tolerates the drain can start just before the power-off, and then stays Running.
-        waiting = [pod for pod in own if pod.state.awaits_kubelet or describe_drain_toleration(pod.needs.tolerations)]
+        waiting = [pod for pod in own if pod.state.awaits_kubelet or _may_be_stranded(pod)]
         is_available = all(pod.state.is_ready for pod in own)
         yield Rollout(_digest(controller), (waiting or own)[0], waiting, bool(waiting), is_available)
+
+
+def _may_be_stranded(pod: PodSummary) -> bool:
+    """A pod that tolerates the drain can start just before the power-off, and then stays Running."""
+    return pod.state.has_kubelet_status and bool(describe_drain_toleration(pod.needs.tolerations))
 
 
 def was_forced_off(rollout: Rollout, record: ShutdownRecord) -> bool:
