@@ -29,7 +29,7 @@ def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     if snapshot.is_foreign_node:
         return False
     is_suspended = record.state is PowerOnState.SHUT_DOWN and snapshot.slot.may_suspend
-    if is_suspended and record.since and _ready_changed_at(node, "False") > format_time(record.since):
+    if is_suspended and record.since and _ready_changed_at(node, "True", "False") > format_time(record.since):
         return True
     return boot_key(node) != record.previous_boot_id or (
         record.previous_ready_change_at != ""

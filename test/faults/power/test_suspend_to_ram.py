@@ -267,3 +267,20 @@ def test_owner_keeps_a_machine_whose_kubelet_restarts_on_resume(cluster, node_ob
     cluster.press_power_button()
     cluster.run(100)
     assert (cluster.commands(), cluster.power()) == (["on", "off", "on"], "up")
+
+
+@pytest.mark.exhaustive
+def test_resume_is_detected_after_a_suspend_that_began_before_the_node_was_ready(cluster):
+    cluster.apply_group()
+    cluster.add_machine(slot=redfish_slot_spec("m", sleep="restart"), suspends=True, restarts_kubelet=True)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
+    cluster.run(200)
+    cluster.press_power_button()
+    cluster.run(900)
+    cluster.apply_group(manualPowerOn={"keepFor": "1h"})
+    cluster.kill_operator()
+    cluster.press_power_button()
+    cluster.run(90)
+    cluster.start()
+    cluster.run(120)
+    assert cluster.commands() == ["on", "off", "on", "off", "on"]

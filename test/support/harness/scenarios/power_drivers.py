@@ -50,10 +50,12 @@ def _sleep_scenarios(sleep_mode: str) -> tuple[Scenario, ...]:
         machine={"suspends": True, "restarts_kubelet": sleep_mode == "restart"},
         virtual_only=True,
     )
+    # Without `keepFor`, the suspend would race the restarted kubelet, and the end state would depend on the timing.
+    group = {"manualPowerOn": {"keepFor": "1m"}} if sleep_mode == "restart" else {}
     return (
         scenario(wake_and_sleep, before=boot_and_sleep),
         scenario(unexpected_sleep, before=boot),
-        scenario(manual_wake, before=boot_and_sleep),
+        scenario(manual_wake, before=boot_and_sleep, group=group),
     )
 
 
