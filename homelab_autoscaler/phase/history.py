@@ -102,7 +102,10 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
     # After a power-off that a device has confirmed, the next startup Job can begin before the Node shows the power-off.
     was_shutting_down = status.phase is SlotPhase.DRAINING and status.power_state is PowerState.ON
     is_restart = was_shutting_down and claim is not None and claim.phase is ClaimPhase.BOOTING
-    if phase in _PHASES_AFTER_BOOT and (status.phase in _PHASES_BEFORE_BOOT or returned_while_off or is_restart):
+    # A machine that is powered on manually is in the phase draining until it has a claim.
+    came_on_unclaimed = status.phase is SlotPhase.DRAINING and status.previous_phase is SlotPhase.OFF
+    was_off = status.phase in _PHASES_BEFORE_BOOT or returned_while_off or came_on_unclaimed
+    if phase in _PHASES_AFTER_BOOT and (was_off or is_restart):
         activations.append(at)
         fields["activationsTotal"] = status.activations_total + 1
     # A node can become ready several times after one boot. Only the first time ends the startup.

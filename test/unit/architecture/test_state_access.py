@@ -90,7 +90,9 @@ SINGLE_READER_STATUS_FIELDS = {
 }
 
 READABLE_CONDITIONS = {
-    "AGENT_NOT_READY": "the Ready condition, which decides nothing, leaves it out",
+    **dict.fromkeys(
+        ("AGENT_NOT_READY", "SHUTDOWN_PENDING"), "the Ready condition, which decides nothing, leaves it out"
+    ),
     **dict.fromkeys(
         (
             "FROZEN",
