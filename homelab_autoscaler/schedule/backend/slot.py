@@ -294,7 +294,7 @@ def _observe(
     if conflict is not None or owning_claim is None:
         text = "a dry run creates no claims" if snapshot.dry_run else "the machine has no active claim"
         return ObservedMachine(
-            in_intended_state=snapshot.dry_run or snapshot.keep_off is not None,
+            in_intended_state=snapshot.dry_run or snapshot.keep_off is not None or snapshot.power_cut is not None,
             reclaimed=snapshot.is_reclaimed,
             returning=snapshot.is_returning,
             released_at=None if conflict else released_at(scheduled_machine, snapshot, now),

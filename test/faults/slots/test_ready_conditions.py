@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 from installed.argocd import HEALTH_CHECKS
+from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -78,6 +79,16 @@ def test_slot_is_ready_again_once_machine_is_off_after_failed_boot(cluster):
 def test_schedule_is_ready_while_its_machine_is_kept_off_in_a_window(cluster):
     cluster.add_machine()
     cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    cluster.apply_schedule(schedule=ALWAYS)
+    cluster.run(5)
+    assert state(cluster.scheduled_machine()) == "True SlotBusy"
+
+
+def test_schedule_is_ready_while_a_power_cut_keeps_its_machine_off(cluster):
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.add_machine()
+    cluster.ups.report(LOW_BATTERY)
+    cluster.run(5)
     cluster.apply_schedule(schedule=ALWAYS)
     cluster.run(5)
     assert state(cluster.scheduled_machine()) == "True SlotBusy"
