@@ -83,7 +83,7 @@ def has_lasting_cordon(node: CoreNode) -> bool:
     return has_foreign_cordon(node) and not is_cordoned_by_talos(node)
 
 
-def has_own_exclusion(node: CoreNode) -> bool:
+def is_excluded_by_operator(node: CoreNode) -> bool:
     """Return whether the operator has excluded the node from load balancers."""
     return node.metadata.labels.get(names.LABEL_EXCLUDE_FROM_BALANCERS) == names.OWN_EXCLUSION_VALUE
 
@@ -91,7 +91,7 @@ def has_own_exclusion(node: CoreNode) -> bool:
 def labels_in_service(node: CoreNode) -> dict[str, str]:
     """Return the node's labels without the one that the operator adds for a drain."""
     labels = dict(node.metadata.labels)
-    if has_own_exclusion(node):
+    if is_excluded_by_operator(node):
         del labels[names.LABEL_EXCLUDE_FROM_BALANCERS]
     return labels
 

@@ -18,9 +18,9 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle.node.applied import metadata_changes
 from homelab_autoscaler.phase import (
     has_foreign_cordon,
-    has_own_exclusion,
     is_being_scaled_down,
     is_cordoned_by_operator,
+    is_excluded_by_operator,
     is_powered_off_taint,
 )
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
@@ -176,7 +176,7 @@ def with_exclusion(node: CoreNode, patch: JsonObject) -> JsonObject:
 
 
 def _with_exclusion_removed(node: CoreNode, patch: JsonObject) -> JsonObject:
-    return _with_exclusion_value(patch, None) if has_own_exclusion(node) else patch
+    return _with_exclusion_value(patch, None) if is_excluded_by_operator(node) else patch
 
 
 def _with_exclusion_value(patch: JsonObject, value: str | None) -> JsonObject:
