@@ -4,12 +4,13 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE
+from virtual.drivers import redfish_slot_spec
 from virtual.kept_nodes import boots, sleeping_pool
 from virtual.pending_pods import create_pending_pod
 
 from homelab_api.core import Pod
 from homelab_api.core.apps import Deployment
-from homelab_api.v2alpha1 import Call
+from homelab_api.v2alpha1 import Call, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from kube_sandbox.kubelet.runtime import RUN_SECONDS
@@ -75,3 +76,23 @@ def test_pod_that_tolerates_everything_does_not_undo_a_manual_shutdown(cluster, 
         unclaim(cluster)
     cluster.run(1200)
     assert (boots(cluster), cluster.power()) == (1, "off")
+
+
+@pytest.mark.parametrize("suspends", [False, True])
+def test_rollout_wakes_a_pc_that_its_owner_turned_off_and_leaves_a_resumed_session_alone(cluster, suspends):
+    agent = sleeping_pool(cluster, pool={}, slot=redfish_slot_spec("m") | {"killIfCommands": ["game"]})
+    cluster.set_behaviour("m", suspends=suspends)
+    for seconds in (100, 900):
+        cluster.press_power_button()
+        cluster.run(seconds)
+    agent.set_image("v2")
+    cluster.run(1500)
+    assert agent.images() == {"v2"}
+    assert cluster.power() == ("up" if suspends else "off")
+    if suspends:
+        assert "came back from a suspend" in cluster.get(NodeReclaim, "m").spec.reason
+        cluster.press_power_button()
+        cluster.run(900)
+        agent.set_image("v3")
+        cluster.run(900)
+        assert cluster.power() == "off"
