@@ -29,11 +29,10 @@ def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     if snapshot.is_foreign_node:
         return False
     is_suspended = record.state is PowerOnState.SHUT_DOWN and snapshot.slot.may_suspend
-    if is_suspended and record.since and _ready_changed_at(node, "True", "False") > format_time(record.since):
-        return True
+    statuses = ("True", "False") if is_suspended and not _announces_shutdown(node) else ("True",)
     return boot_key(node) != record.previous_boot_id or (
         record.previous_ready_change_at != ""
-        and _ready_changed_at(node, "True") not in {"", record.previous_ready_change_at}
+        and _ready_changed_at(node, *statuses) not in {"", record.previous_ready_change_at}
     )
 
 
@@ -45,6 +44,12 @@ def with_current_boot(record: PowerOnRecord, node: CoreNode | None) -> PowerOnRe
     return replace(
         record, previous_boot_id=boot_key(node), previous_ready_change_at=_ready_changed_at(node, "True", "Unknown")
     )
+
+
+def with_status_at_suspend(record: PowerOnRecord, node: CoreNode) -> PowerOnRecord:
+    """Add the time of the Ready condition if `with_current_boot` left it out. A resume changes nothing else."""
+    changed_at = record.previous_ready_change_at or _ready_changed_at(node, "True", "False", "Unknown")
+    return replace(record, previous_ready_change_at=changed_at)
 
 
 def has_booted_since(snapshot: SlotSnapshot, boot: str) -> bool:
@@ -74,6 +79,12 @@ def boot_key(node: CoreNode) -> str:
 def boot_id_of(boot: str) -> str:
     """Drop the UID from a result of `boot_key`. A kubelet that restarts after a suspend may register a new Node."""
     return boot.partition("/")[2]
+
+
+def _announces_shutdown(node: CoreNode) -> bool:
+    """See https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#graceful-node-shutdown."""
+    ready = node.condition("Ready")
+    return ready is not None and "node is shutting down" in ready.message
 
 
 def _ready_changed_at(node: CoreNode, *statuses: str) -> str:

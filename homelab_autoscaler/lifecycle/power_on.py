@@ -26,6 +26,7 @@ from homelab_autoscaler.lifecycle.boot import (
     has_come_on,
     running_boot_id,
     with_current_boot,
+    with_status_at_suspend,
 )
 from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
@@ -360,6 +361,8 @@ def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, 
     """Return the record to store when a shutdown Job has succeeded."""
     record = stored or PowerOnRecord(PowerOnState.OFF)
     record = record if record.previous_boot_id else with_current_boot(record, snapshot.node)
+    if snapshot.node is not None and snapshot.slot.may_suspend:
+        record = with_status_at_suspend(record, snapshot.node)
     return replace(
         record.without_reclaimed_boot(),
         state=PowerOnState.SHUT_DOWN,

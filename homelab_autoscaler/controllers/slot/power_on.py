@@ -117,9 +117,18 @@ def _has_resumed(heartbeats: HeartbeatTracker, snapshot: SlotSnapshot, record: P
     """
     if not record.node_lease_renewed_at:
         ready = snapshot.node_ready_condition
-        return heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
+        has_paused = heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
+        # A busy machine can renew late while it shuts down. If it is still up after the settle time, it has resumed.
+        return has_paused and (_expects_resume(snapshot) or snapshot.settle_until() is None)
     renewed_at = heartbeats.last_renewal(snapshot.node_name)
     return renewed_at is not None and renewed_at.isoformat() != record.node_lease_renewed_at
+
+
+def _expects_resume(snapshot: SlotSnapshot) -> bool:
+    """Return whether the shutdown may be a suspend, or the machine has an owner who must not lose it."""
+    slot = snapshot.slot
+    script_may_suspend = slot.spec.shutdown_pod_spec is not None and slot.always_keeps_node(snapshot.group)
+    return slot.may_suspend or script_may_suspend or snapshot.is_reclaimable
 
 
 def record_end_of_old_boot(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from virtual import cluster as virtual
@@ -89,10 +88,6 @@ class HomeCluster:
             times = {"boot_seconds": machine.boot_seconds, "stop_seconds": STOP_SECONDS}
             # Without a graceful node shutdown, Longhorn's pods stay on a kept Node, so an upgrade needs its machine.
             self.cluster.add_machine(name, create_slot=False, announce_shutdown=name not in POOL, **times)
-            if name in POOL:  # The operator would mistake the benchmark's slow heartbeat for the end of a shutdown.
-                simulated = self.cluster.simulated_machine(name)
-                timings = replace(simulated._context.timings, lease_renew=10.0)
-                simulated._context = replace(simulated._context, timings=timings)
             self.cluster.change_node_spec(name, capacity=machine.capacity | {"pods": "110"}, labels={})
             self.cluster.press_power_button(name)
         self.cluster.run(3 * MINUTE)

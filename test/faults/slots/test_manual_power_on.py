@@ -3,7 +3,7 @@
 from datetime import timedelta
 
 import pytest
-from virtual.cluster import NAMESPACE
+from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import job_commands
 
@@ -13,6 +13,8 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from kube_sandbox.cluster.timings import Timings
+from kube_sandbox.kubelet.node_agent import KubeletTimings
 
 pytestmark = pytest.mark.faults
 
@@ -221,3 +223,53 @@ def test_owners_machine_rejoins_without_a_power_cycle_after_a_long_network_parti
     cluster.client.delete(NodeReclaim, "m", NAMESPACE)  # The partition looks like a suspend.
     cluster.until("ready", lambda: any(claim.phase == "ready" for claim in cluster.claims()), step=10)
     assert job_commands(cluster) == ["on"]
+
+
+def assert_shutdown_is_not_mistaken_for_a_wake(cluster):
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
+    for _ in range(60):
+        cluster.run(5)
+        assert cluster.node() is None or cluster.node().spec.unschedulable
+        assert not requesting_claims(cluster)
+    assert (job_commands(cluster), cluster.power()) == (["on", "off"], "off")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("lease_renew", [17, 35])
+def test_late_heartbeats_of_a_machine_that_is_shutting_down_are_no_wake(lease_renew):
+    with VirtualCluster(timings=Timings(kubelet=KubeletTimings(lease_renew=lease_renew))) as cluster:
+        cluster.apply_group(manualPowerOn={"keepFor": "8m"})
+        cluster.add_machine(stop_seconds=70, announce_shutdown=False)
+        cluster.start()
+        assert_shutdown_is_not_mistaken_for_a_wake(cluster)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("sleep", ["keepNode", "restart"])
+def test_suspend_of_a_machine_whose_clock_is_ahead_is_no_wake(pool, sleep):
+    slot = redfish_slot_spec("m", sleep=sleep)
+    pool.add_machine(slot=slot, suspends=True, restarts_kubelet=sleep == "restart", clock_skew=3600)
+    assert_shutdown_is_not_mistaken_for_a_wake(pool)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("seed", "abcd")
+def test_quick_wake_is_detected_although_nothing_declares_that_the_script_suspends(pool, seed):
+    pool.shuffle(seed)
+    pool.add_machine(boot_seconds=3, suspends=True)
+    pool.delete_claim(pool.claim_and_wait_until_ready(), "DeletedByHand")
+    wait_until_off(pool)
+    pool.run(12)
+    power_on(pool)
+    pool.run(300)
+    assert [claim.spec.request.call for claim in requesting_claims(pool)] == ["ManualPowerOn"]
+    assert job_commands(pool) == ["on", "off"]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("stop_seconds", [5, 70])
+def test_graceful_shutdown_is_no_wake_although_the_script_looks_like_a_suspend(cluster, stop_seconds):
+    script = cluster.slot_body("m")["spec"]["shutdownPodSpec"]
+    script["args"] = [*script.get("args", ()), "--no-suspend"]
+    cluster.add_machine(slot={"shutdownPodSpec": script}, stop_seconds=stop_seconds, announce_shutdown=True)
+    assert_shutdown_is_not_mistaken_for_a_wake(cluster)
