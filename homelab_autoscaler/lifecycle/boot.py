@@ -47,9 +47,10 @@ def with_current_boot(record: PowerOnRecord, node: CoreNode | None) -> PowerOnRe
 
 
 def with_status_at_suspend(record: PowerOnRecord, node: CoreNode) -> PowerOnRecord:
-    """Add the time of the Ready condition if `with_current_boot` left it out. A resume changes nothing else."""
-    changed_at = record.previous_ready_change_at or _ready_changed_at(node, "True", "False", "Unknown")
-    return replace(record, previous_ready_change_at=changed_at)
+    """Bring the time of the Ready condition up to date. A resume keeps the boot ID, so only this time shows it."""
+    # A change to True since the power command is already the resume, so it must not replace a stored time.
+    changed_at = _ready_changed_at(node, "False") or record.previous_ready_change_at
+    return replace(record, previous_ready_change_at=changed_at or _ready_changed_at(node, "True", "Unknown"))
 
 
 def has_booted_since(snapshot: SlotSnapshot, boot: str) -> bool:
@@ -82,7 +83,7 @@ def boot_id_of(boot: str) -> str:
 
 
 def _announces_shutdown(node: CoreNode) -> bool:
-    """See https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#graceful-node-shutdown."""
+    """Return whether the kubelet reports a graceful node shutdown."""
     ready = node.condition("Ready")
     return ready is not None and "node is shutting down" in ready.message
 

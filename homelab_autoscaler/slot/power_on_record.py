@@ -68,6 +68,8 @@ class PowerOnRecord(Record):
     """The time of the node's Ready condition at the same point. Another value shows a wake from sleep."""
     node_lease_renewed_at: Text = ""
     """The kubelet's last heartbeat when the power device confirmed the power-off. Another value shows that it runs."""
+    renewed_late: Flag = False
+    """A heartbeat after the shutdown was late. If the node stays Ready, the machine has resumed from a suspend."""
     immediate_restarts: Count = 0
     """After how many shutdowns in a row the machine came straight back on."""
     had_owner: Flag = False

@@ -75,7 +75,9 @@ def with_uncached_evidence(
 ) -> PowerOnRecord:
     """Return the record, corrected by what the startup Job's pod, the kubelet's Lease and the claim sources show."""
     record = _with_startup_result(deps.pods, deps.settings, snapshot, record)
-    if _watches_lease(snapshot, record) and _has_resumed(deps.heartbeats, snapshot, record):
+    if _watches_lease(snapshot, record) and (record.renewed_late or _has_resumed(deps.heartbeats, snapshot, record)):
+        if _may_be_slow_shutdown(snapshot, record):
+            return replace(record, renewed_late=True)
         return power_on.manual_record(snapshot, record, deps.settings)
     return power_on.with_boot_during_claim(IntentInput(snapshot, deps.settings, deps.operator), record)
 
@@ -117,18 +119,21 @@ def _has_resumed(heartbeats: HeartbeatTracker, snapshot: SlotSnapshot, record: P
     """
     if not record.node_lease_renewed_at:
         ready = snapshot.node_ready_condition
-        has_paused = heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
-        # A busy machine can renew late while it shuts down. If it is still up after the settle time, it has resumed.
-        return has_paused and (_expects_resume(snapshot) or snapshot.settle_until() is None)
+        return heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
     renewed_at = heartbeats.last_renewal(snapshot.node_name)
     return renewed_at is not None and renewed_at.isoformat() != record.node_lease_renewed_at
 
 
-def _expects_resume(snapshot: SlotSnapshot) -> bool:
-    """Return whether the shutdown may be a suspend, or the machine has an owner who must not lose it."""
+def _may_be_slow_shutdown(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    """Return whether a late renewal counts as a wake only if the node is still Ready after `power_off_wait`.
+
+    A machine with an owner does not wait, because a claim could take it meanwhile.
+    """
+    if record.node_lease_renewed_at or snapshot.settle_until() is None or snapshot.is_reclaimable:
+        return False
     slot = snapshot.slot
     script_may_suspend = slot.spec.shutdown_pod_spec is not None and slot.always_keeps_node(snapshot.group)
-    return slot.may_suspend or script_may_suspend or snapshot.is_reclaimable
+    return not (slot.may_suspend or script_may_suspend)
 
 
 def record_end_of_old_boot(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

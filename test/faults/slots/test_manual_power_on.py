@@ -253,14 +253,13 @@ def test_suspend_of_a_machine_whose_clock_is_ahead_is_no_wake(pool, sleep):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("seed", "abcd")
-def test_quick_wake_is_detected_although_nothing_declares_that_the_script_suspends(pool, seed):
-    pool.shuffle(seed)
+def test_quick_wake_from_an_undeclared_suspend_survives_a_restart(pool):
     pool.add_machine(boot_seconds=3, suspends=True)
     pool.delete_claim(pool.claim_and_wait_until_ready(), "DeletedByHand")
     wait_until_off(pool)
     pool.run(12)
     power_on(pool)
+    pool.restart()
     pool.run(300)
     assert [claim.spec.request.call for claim in requesting_claims(pool)] == ["ManualPowerOn"]
     assert job_commands(pool) == ["on", "off"]
@@ -273,3 +272,15 @@ def test_graceful_shutdown_is_no_wake_although_the_script_looks_like_a_suspend(c
     script["args"] = [*script.get("args", ()), "--no-suspend"]
     cluster.add_machine(slot={"shutdownPodSpec": script}, stop_seconds=stop_seconds, announce_shutdown=True)
     assert_shutdown_is_not_mistaken_for_a_wake(cluster)
+
+
+@pytest.mark.exhaustive
+def test_node_that_turns_not_ready_just_before_its_suspend_is_no_wake(cluster):
+    slot = redfish_slot_spec("m", sleep="keepNode") | {"killIfCommands": ["game"]}
+    cluster.add_machine(slot=slot, suspends=True, stop_seconds=25)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
+    agent = cluster.simulated_machine("m").kubelet.agent
+    cluster.until("the command", lambda: "off" in job_commands(cluster), step=0.1)
+    cluster.call_in_loop(lambda: agent.set_ready(ready=False, message="container runtime is down"))
+    cluster.run(200)
+    assert (cluster.get(NodeReclaim, "m"), cluster.power()) == (None, "off")
