@@ -68,8 +68,6 @@ class PowerOnRecord(Record):
     """The time of the node's Ready condition at the same point. Another value shows a wake from sleep."""
     node_lease_renewed_at: Text = ""
     """The kubelet's last heartbeat when the power device confirmed the power-off. Another value shows that it runs."""
-    renewed_late: Flag = False
-    """A heartbeat after the shutdown was late. If the node stays Ready, the machine has resumed from a suspend."""
     immediate_restarts: Count = 0
     """After how many shutdowns in a row the machine came straight back on."""
     had_owner: Flag = False
@@ -82,6 +80,8 @@ class PowerOnRecord(Record):
     """`<node UID>/<boot ID>` during a PowerButton reclaim. A return, a shutdown Job or a new boot removes it."""
     reclaimed_boot_stage: BootStage | None = None
     """Whether that boot is `Running`, has `Stopped` sending heartbeats, or has `Resumed` since then."""
+    renewed_late: Flag = False
+    """A heartbeat after the shutdown was late. If the node stays Ready, the machine has resumed from a suspend."""
 
     def with_reclaimed_boot_of(self, other: PowerOnRecord) -> PowerOnRecord:
         """Return the record with the other record's reclaimed boot, which outlasts changes of the state."""

@@ -284,3 +284,17 @@ def test_node_that_turns_not_ready_just_before_its_suspend_is_no_wake(cluster):
     cluster.call_in_loop(lambda: agent.set_ready(ready=False, message="container runtime is down"))
     cluster.run(200)
     assert (cluster.get(NodeReclaim, "m"), cluster.power()) == (None, "off")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("slot", [{}, {"killIfCommands": ["game"]}])
+def test_machine_stays_off_and_becomes_available_if_a_late_heartbeat_counted_as_a_wake(slot):
+    with VirtualCluster(timings=Timings(kubelet=KubeletTimings(lease_renew=17))) as cluster:
+        cluster.apply_group(manualPowerOn={"keepFor": "2h"}, nodeObjects="Keep")
+        cluster.add_machine(slot=slot, stop_seconds=70, announce_shutdown=False)
+        cluster.start()
+        cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
+        cluster.run(1200)
+        assert {"PoweredOnManually", "PoweredOnByOwner"} & set(cluster.reasons())
+        assert (cluster.commands().count("on"), cluster.power()) == (1, "off")
+        cluster.claim_and_wait_until_ready()
