@@ -10,7 +10,8 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusable_reason
+from homelab_autoscaler.phase import has_lasting_cordon
+from homelab_autoscaler.phase.observation import Observation, observe
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
@@ -94,6 +95,11 @@ class AvailabilityInput:
     group: Group | None = None
     lost_device: DeviceConflict | None = None
 
+    @property
+    def observation(self) -> Observation:
+        """Whether the machine is up and usable, without a read of its kubelet's Lease."""
+        return observe(self.node, self.group)
+
 
 def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings) -> Iterator[Obstacle]:
     """Yield every reason why the slot cannot be claimed, the most obvious first.
@@ -107,7 +113,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.RECLAIMED, "it is reclaimed by its owner")
     if keep_off := find_keep_off(slot, now):
         yield Obstacle(ObstacleKind.KEPT_OFF, f"it is {keep_off.describe()}", keep_off.until)
-    elif (problem := unreadable_keep_off(slot)) and observed_power(inputs.node) is PowerState.OFF:
+    elif (problem := unreadable_keep_off(slot)) and inputs.observation.power is PowerState.OFF:
         yield Obstacle(ObstacleKind.KEPT_OFF, problem)
     yield from _power_cut_obstacles(inputs)
     yield from (
@@ -140,7 +146,7 @@ def _spec_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
 
 def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
     # Until the pool is shed, a running machine can still be handed over.
-    if (cut := find_power_cut(inputs.group)) and (cut.forbids_claims or observed_power(inputs.node) is PowerState.OFF):
+    if (cut := find_power_cut(inputs.group)) and (cut.forbids_claims or inputs.observation.power is PowerState.OFF):
         yield Obstacle(ObstacleKind.POWER_CUT, cut.message)
     elif ShedClaim.read(inputs.slot) is not None:
         yield Obstacle(ObstacleKind.POWER_CUT, "its claim from before a power cut is being restored")
@@ -154,8 +160,7 @@ def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
         is_offered = is_offered or bool(unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims))
     if inputs.group is None or not is_offered:
         return False
-    taints = inputs.group.spec.node_readiness_taints
-    return _has_reusable_startup(inputs) or unusable_reason(inputs.node, taints, ignore_own_cordon=True) is None
+    return _has_reusable_startup(inputs) or inputs.observation.gate_blocker is None
 
 
 def has_ended_during_boot(claim: NodeClaim) -> bool:
@@ -174,11 +179,10 @@ def _has_reusable_startup(inputs: AvailabilityInput) -> bool:
 def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
     if _has_reusable_startup(inputs):
         return  # A new claim reuses the startup and its Job.
-    ready = inputs.node.condition("Ready") if inputs.node else None
-    if observed_power(inputs.node) is PowerState.ON:
+    observation = inputs.observation
+    if observation.power is PowerState.ON:
         yield Obstacle(ObstacleKind.ON, "its machine is still on")
-    elif ready is not None and ready.status == "False":
-        # Only a running kubelet writes Ready=False. Once it stops, the node lifecycle controller writes Unknown.
+    elif observation.is_running:
         yield Obstacle(ObstacleKind.KUBELET_ALIVE, "its kubelet is still sending heartbeats")
     elif cordon := find_cordon_obstacle(inputs.slot, inputs.group, inputs.node):
         yield cordon

@@ -55,7 +55,7 @@ class PowerCycleTestReconciler:
         read_at = self._deps.clock.monotonic()  # Tells `ClaimFactory.create` how old this copy of the slot is.
         slot = self._deps.client.get(Node, request.name, request.namespace)
         test = PowerTest.read(slot)
-        may_return = snapshot.is_reclaimed or (find_keep_off(slot, snapshot.now) and snapshot.is_kubelet_running)
+        may_return = snapshot.is_reclaimed or (find_keep_off(slot, snapshot.now) and snapshot.is_running)
         if test is not None and test.untested and may_return:  # No claim records the wait for the test yet.
             return Result(requeue_after=self._deps.settings.retry_interval)
         if test is not None and not (snapshot.is_reclaimed or slot.deleting or find_keep_off(slot, snapshot.now)):

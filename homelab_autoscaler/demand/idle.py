@@ -169,7 +169,7 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
         return False
     if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):
         return False
-    if snapshot.gate_blocker(node) and not has_time_to_recover(snapshot, settings):
+    if not snapshot.is_usable and not has_time_to_recover(snapshot, settings):
         return False
     return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
 
@@ -194,20 +194,20 @@ def has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
     if not (claim and claim.active) and not is_left_on_by_expiry(snapshot):
         return False
     if claim is None:
-        return snapshot.is_kubelet_running  # Without a kubelet, an unclaimed machine gets no shutdown.
+        return snapshot.is_running  # Without a kubelet, an unclaimed machine gets no shutdown.
     if snapshot.takeover.stage is Stage.MAYBE_SENT:
         return False
     released_at = claim.metadata.deletion_timestamp
     if released_at is not None and snapshot.now >= released_at + MAX_RECOVERY_WAIT:
         return False
-    return snapshot.was_kubelet_running_within(boot_window(claim, snapshot.slot, settings))
+    return snapshot.was_running_within(boot_window(claim, snapshot.slot, settings))
 
 
 def pod_successor(snapshot: SlotSnapshot, requester: str) -> ClaimRequest | None:
     """Return the claim for the pod that needs the machine, or None for "". That pod would otherwise wake it again."""
     timeout = snapshot.group.spec.max_node_provision_time if snapshot.group else None
     # A claim stays pending on an unusable Node. A pending claim has no idle timeout, and would undo a user's shutdown.
-    waits = snapshot.node is not None and snapshot.gate_blocker(snapshot.node) is not None
+    waits = snapshot.node is not None and not snapshot.is_usable
     return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester, waits_for_node=waits) if requester else None
 
 

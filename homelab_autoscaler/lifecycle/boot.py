@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 
@@ -24,7 +24,7 @@ def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     suspend, so does one to False, which a kubelet reports first if it restarts on resume.
     """
     node = snapshot.node
-    if node is None or not snapshot.is_kubelet_running:
+    if node is None or not snapshot.is_running:
         return False
     if snapshot.is_foreign_node:
         return False
@@ -64,7 +64,7 @@ def running_boot_id(snapshot: SlotSnapshot, earlier_boot: str) -> str:
     A kubelet can renew its Lease before it updates that status, and reports Ready=False when it shuts down.
     """
     node = snapshot.node
-    if node is None or node.status_unknown or snapshot.is_foreign_node or not snapshot.is_kubelet_running:
+    if node is None or node.status_unknown or snapshot.is_foreign_node or not snapshot.is_running:
         return ""
     is_current = (
         snapshot.power is PowerState.ON or snapshot.heartbeat is Heartbeat.ALIVE or boot_key(node) != earlier_boot

@@ -67,7 +67,7 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
         return None
     if (restored := restore_request(snapshot, operator)) is not None:
         # Only the drain of a running machine is aborted by a handover. Any other shutdown has to end first.
-        return restored if snapshot.is_kubelet_running or not snapshot.shutdown_record.in_progress else None
+        return restored if snapshot.is_running or not snapshot.shutdown_record.in_progress else None
     resumed = resume_request(snapshot, operator)
     if _must_power_off(snapshot, resumed, has_manual_request=manual is not None):
         return None
@@ -91,7 +91,7 @@ def _late_boot_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
     if claim is None or group is None or group.uses_cluster_autoscaler or record is None:
         return None
     is_left_running = record.state is PowerOnState.BY_USER and failed_claim_name(snapshot, record)
-    if not (is_left_running and snapshot.is_node_usable and _came_up_after(snapshot, claim)):
+    if not (is_left_running and snapshot.is_usable and _came_up_after(snapshot, claim)):
         return None
     return ClaimRequest(ADOPTION, requested_by=RESUMED_ADOPTION)
 
@@ -99,7 +99,7 @@ def _late_boot_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
 def _cancel_request(snapshot: SlotSnapshot) -> ClaimRequest | None:
     """Return the claim that cancels a shutdown that cannot finish, although no source requests the machine."""
     claim, group = snapshot.owning_claim, snapshot.group
-    if claim is None or group is None or not snapshot.is_node_usable:
+    if claim is None or group is None or not snapshot.is_usable:
         return None
     if snapshot.takeover.taker() is Taker.AUTOMATIC:
         return ClaimRequest(WAKE_ON_DEMAND, requested_by="a systemd inhibitor")
@@ -120,7 +120,7 @@ def successor_due_at(snapshot: SlotSnapshot, request: ClaimRequest, settings: Se
         return None
     if snapshot.power is PowerState.ON or (claim is not None and claim.active):
         return snapshot.takeover.outlasted_at(snapshot.node, now, settings) or now
-    if snapshot.is_kubelet_running:
+    if snapshot.is_running:
         return None  # The machine is booting by itself, and a claim would send it a power-on command.
     if is_exhausted(last, now, settings):
         return exhausted_until(last, settings)
@@ -155,7 +155,7 @@ def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has
         return True
     if claim is None or claim.active or claim.status.reason is Reason.SUPERSEDED:
         return False
-    if snapshot.is_kubelet_running:
+    if snapshot.is_running:
         return resumed is None and _is_failed_boot(snapshot, claim)
     # After a power cut, the machine may start to boot at any moment. A shutdown between two renewals could hit it.
     return not ((has_manual_request or resumed) and (claim.is_successor or claim.status.ready_at is not None))
@@ -163,10 +163,9 @@ def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has
 
 def _is_failed_boot(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the finished claim's machine never came up properly. A power cycle is the retry for that."""
-    return claim.status.ready_at is None and not _came_up_after(snapshot, claim) and not snapshot.is_node_usable
+    return claim.status.ready_at is None and not _came_up_after(snapshot, claim) and not snapshot.is_usable
 
 
 def _came_up_after(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    ready, failed_at = snapshot.node_ready_condition, claim.status.finished_at
-    changed_at = ready.last_transition_time if ready else None
+    changed_at, failed_at = snapshot.observation.since, claim.status.finished_at
     return changed_at is not None and failed_at is not None and changed_at > failed_at

@@ -23,10 +23,10 @@ _IMMEDIATE_RESTART_LIMIT: Final = 2
 
 def button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
     """Return when a PowerButton reclaim ends because the machine has had time to reboot, or None if it does not."""
-    record, group, ready = current_record(snapshot, settings), snapshot.group, snapshot.node_ready_condition
+    record, group = current_record(snapshot, settings), snapshot.group
     if record.has_resumed or not snapshot.decision_input().off_confirmed:
         return None
-    off_since = (record.since if record.is_off else None) or (ready.last_transition_time if ready else None)
+    off_since = (record.since if record.is_off else None) or snapshot.observation.since
     seconds = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
     seconds += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
     return off_since + timedelta(seconds=seconds) if off_since and off_since <= snapshot.now else snapshot.now
@@ -61,7 +61,7 @@ def powers_on_by_itself(snapshot: SlotSnapshot, record: PowerOnRecord, settings:
     """Return whether `manualPowerOn.keepFor` is withheld, because the machine keeps returning after its shutdowns."""
     if record.immediate_restarts < _IMMEDIATE_RESTART_LIMIT or keep_for(snapshot) is None or snapshot.is_reclaimable:
         return False
-    return not record.is_off or snapshot.is_kubelet_running or may_still_return(snapshot, record, settings)
+    return not record.is_off or snapshot.is_running or may_still_return(snapshot, record, settings)
 
 
 def failed_claim_name(snapshot: SlotSnapshot, record: PowerOnRecord) -> str:

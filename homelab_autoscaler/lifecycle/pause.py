@@ -60,14 +60,14 @@ def found_machine_running(snapshot: SlotSnapshot) -> bool:
     claim = _starting_claim(snapshot)
     if claim is None or claim.phase is not ClaimPhase.PENDING or _may_have_been_powered_on(snapshot, claim):
         return False
-    return snapshot.is_kubelet_running or _is_rebooting(snapshot, claim)
+    return snapshot.is_running or _is_rebooting(snapshot, claim)
 
 
 def unusable_node_wait(snapshot: SlotSnapshot) -> str | None:
     """Return why a claim that found its machine running has to wait for the Node, or None if it does not."""
     if not found_machine_running(snapshot):
         return None
-    return snapshot.gate_blocker(snapshot.node) if snapshot.node is not None else snapshot.unusable_reason
+    return snapshot.observation.gate_blocker
 
 
 def cordon_pause_end(snapshot: SlotSnapshot) -> datetime | None:
@@ -147,7 +147,7 @@ def _current_wait(snapshot: SlotSnapshot, claim: NodeClaim, window: timedelta) -
     if found_machine_running(snapshot):
         is_unusable = snapshot.power is PowerState.ON and bool(unusable_node_wait(snapshot))
         is_waiting = bool(recorded) or is_unusable or _is_rebooting(snapshot, claim) or is_past_deadline(claim, now)
-        is_up = snapshot.is_kubelet_running
+        is_up = snapshot.is_running
     else:
         may_be_cordoned = claim.is_starting_up and (snapshot.node is None or has_foreign_cordon(snapshot.node))
         is_waiting = cordon_pause_end(snapshot) is not None or (recorded is not None and may_be_cordoned)

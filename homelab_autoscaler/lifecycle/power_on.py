@@ -102,7 +102,7 @@ def _booted_after_failed_shutdown(facts: _Facts) -> bool:
 
 def _still_runs_for_claim(facts: _Facts) -> bool:
     """The machine ignored its shutdown, and a new claim uses it."""
-    return facts.serving_claim_uid != "" and facts.snapshot.is_kubelet_running
+    return facts.serving_claim_uid != "" and facts.snapshot.is_running
 
 
 def _stopped_without_claim(facts: _Facts) -> bool:
@@ -154,7 +154,7 @@ def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
 
 def _is_power_off_taken_back(facts: _Facts) -> bool:
     snapshot, claim = facts.snapshot, facts.claim
-    if facts.record.overrides is None or claim is None or not claim.active or not snapshot.is_kubelet_running:
+    if facts.record.overrides is None or claim is None or not claim.active or not snapshot.is_running:
         return False
     is_requested = _is_manual_boot_overridden(replace(facts, record=_manual_again(facts)))
     return not is_requested and snapshot.takeover.stage is not Stage.MAYBE_SENT
@@ -345,7 +345,7 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
     """Return the record to store before a startup Job is created."""
     record = current_record(snapshot, settings)
     pending = PendingShutdown.read(snapshot.slot)
-    may_be_on = snapshot.is_kubelet_running or (pending is not None and pending.is_pending)
+    may_be_on = snapshot.is_running or (pending is not None and pending.is_pending)
     may_be_on = may_be_on or (record.is_manual and not snapshot.is_kubelet_stopped)
     if may_be_on and not record.is_off:
         return record  # A power-on command does not change who powered a running machine on.
@@ -433,8 +433,8 @@ def _is_only_idle(inputs: IntentInput) -> bool:
 
 
 def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
-    created, node, ready = snapshot.slot.metadata.creation_timestamp, snapshot.node, snapshot.node_ready_condition
-    times = [node.metadata.creation_timestamp if node else None, ready.last_transition_time if ready else None]
+    created, node = snapshot.slot.metadata.creation_timestamp, snapshot.node
+    times = [node.metadata.creation_timestamp if node else None, snapshot.observation.since]
     return created is not None and any(at is not None and created < at <= snapshot.now for at in times)
 
 

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, PowerState, Reason, UpsState
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
-from homelab_autoscaler.phase import find_owning_claim, observed_power, superseded_claims, unusable_reason
+from homelab_autoscaler.phase import find_owning_claim, superseded_claims
+from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
@@ -148,7 +148,7 @@ class SlotObjects:
     @cached_property
     def unclaimed_since_resume(self) -> datetime | None:
         """When the pool resumed after a power cut, if the machine has been running without a claim since then."""
-        return unclaimed_since_resume(self.slot, self.group, self.claims) if self.is_kubelet_running else None
+        return unclaimed_since_resume(self.slot, self.group, self.claims) if self.is_running else None
 
     def must_postpone_release(self, claim: NodeClaim) -> bool:
         """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""
@@ -157,7 +157,12 @@ class SlotObjects:
         is_frozen = self.freeze is not None and leads_to_shutdown
         return claim.wants_machine and (is_frozen or bool(claim.spec.unsupported_reason))
 
-    # The Node and its kubelet
+    # The machine and its Node
+
+    @cached_property
+    def observation(self) -> Observation:
+        """Whether the machine is up and usable, and since when."""
+        return observe(self.node, self.group, self.heartbeat)
 
     @property
     def node_name(self) -> str:
@@ -171,24 +176,18 @@ class SlotObjects:
 
     @property
     def power(self) -> PowerState:
-        """The observed power state. ON means that the Node is Ready."""
-        return observed_power(self.node)
-
-    @cached_property
-    def unusable_reason(self) -> str | None:
-        """Why the Node cannot accept pods, or None if it can."""
-        taints = self.group.spec.node_readiness_taints if self.group else ()
-        return self.identity.wrong_machine_message or unusable_reason(self.node, taints)
-
-    def gate_blocker(self, node: CoreNode) -> str | None:
-        """Return why `node` cannot accept pods, ignoring the cordon that the readiness gate removes."""
-        taints = self.group.spec.node_readiness_taints if self.group else ()
-        return unusable_reason(node, taints, ignore_own_cordon=True)
+        """See `Observation.power`."""
+        return self.observation.power
 
     @property
-    def is_node_usable(self) -> bool:
-        """Whether the Node exists and can accept pods once the operator removes its own cordon."""
-        return self.node is not None and self.gate_blocker(self.node) is None
+    def unusable_reason(self) -> str | None:
+        """Why the machine cannot be used, or None if it can."""
+        return self.identity.wrong_machine_message or self.observation.unusable_reason
+
+    @property
+    def is_usable(self) -> bool:
+        """Whether the machine can be used once the operator removes its own cordon."""
+        return self.observation.gate_blocker is None
 
     @property
     def namespace_conflict(self) -> str:
@@ -201,34 +200,21 @@ class SlotObjects:
         """Whether the Node is another slot's machine, or belongs to a slot in another namespace."""
         return bool(self.identity.wrong_machine_message or self.namespace_conflict)
 
-    @cached_property
-    def is_kubelet_running(self) -> bool:
-        """Whether the kubelet appears to be running: it reports Ready or NotReady, or renews its Lease.
+    @property
+    def is_running(self) -> bool:
+        """See `Observation.is_running`."""
+        return self.observation.is_running
 
-        Ready=False counts unless the heartbeat is known to have stopped, because only a running kubelet writes it.
-        About 40 seconds after the kubelet stops, the node lifecycle controller replaces it with Ready=Unknown.
-        """
-        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
-            return True
-        ready = self.node_ready_condition
-        return ready is not None and ready.status == "False" and self.heartbeat is not Heartbeat.STOPPED
-
-    def was_kubelet_running_within(self, duration: timedelta) -> bool:
-        """Return whether the kubelet is running, or its Ready condition last changed less than `duration` ago."""
-        changed_at = self.node_ready_condition.last_transition_time if self.node_ready_condition else None
-        return self.is_kubelet_running or (changed_at is not None and self.now < changed_at + duration)
+    def was_running_within(self, duration: timedelta) -> bool:
+        """Return whether the machine is running, or went down less than `duration` ago."""
+        since = self.observation.since
+        return self.is_running or (since is not None and self.now < since + duration)
 
     @property
     def heartbeat_lost(self) -> bool | None:
-        """Whether the heartbeat of a claimed machine has stopped. A missing Node counts as stopped.
-
-        None means that it is not known yet, for example because it takes two reads to see that a Lease is not renewed.
-        """
-        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
-            return False
-        if self.node is None or self.heartbeat is Heartbeat.STOPPED:
-            return True
-        return None
+        """Whether the machine is down, or None if that is not known yet."""
+        liveness = self.observation.liveness
+        return None if liveness is Liveness.UNKNOWN else liveness is Liveness.DOWN
 
     @property
     def needs_drain(self) -> bool:
@@ -236,7 +222,7 @@ class SlotObjects:
 
         This includes NotReady Nodes, because their pods may still be running.
         """
-        return self.node is not None and (self.power is PowerState.ON or self.heartbeat is not Heartbeat.STOPPED)
+        return self.node is not None and not self.heartbeat_lost
 
     # Use by people and programs
 

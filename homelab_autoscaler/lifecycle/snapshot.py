@@ -22,9 +22,9 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.slot_objects import SlotObjects
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims, matching_rule
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
@@ -180,14 +180,14 @@ class SlotSnapshot(SlotObjects):
         ended, record = self.shutdown_ended_at(), self.power_on_record
         if ended is None or (record is not None and record.is_manual_since(ended)):
             return None
-        if self.is_kubelet_running and (self.takeover.refused_at == ended or self._is_retrying_refused_job):
+        if self.is_running and (self.takeover.refused_at == ended or self._is_retrying_refused_job):
             return None  # The guard `retry_backoff` delays the next Job, without delaying a handover.
         if record is not None and record.node_lease_renewed_at:
             ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.
         claim = self.owning_claim
         not_requested = claim is None or not claim.wants_machine
         shutdown_pending = not_requested and self.has_pending_shutdown
-        if ended is None or not (self.is_kubelet_running or shutdown_pending):
+        if ended is None or not (self.is_running or shutdown_pending):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None
@@ -200,10 +200,10 @@ class SlotSnapshot(SlotObjects):
 
     def next_shutdown_at(self) -> datetime | None:
         """Return when a shutdown can start that waits only for the settle time of an earlier boot, or None."""
-        until, ended, ready = self.settle_until(), self.shutdown_ended_at(), self.node_ready_condition
+        until, ended = self.settle_until(), self.shutdown_ended_at()
         if until is None or ended is None or self.shutdown_record.in_progress or self.unfinished_jobs():
             return None
-        ready_at = ready.last_transition_time if ready and self.power is PowerState.ON else None
+        ready_at = self.observation.since if self.power is PowerState.ON else None
         booted_at = _latest(self._unless_in_future(ready_at), *(c.status.power_requested_at for c in self.claims))
         is_due = matching_rule(self.decision_input()).operation is Operation.SHUTDOWN_NODE
         return until if is_due and booted_at is not None and booted_at > ended else None
@@ -324,7 +324,7 @@ class SlotSnapshot(SlotObjects):
         # may be booting, or may have lost power after it reported Ready=False.
         # An owner's machine gets no shutdown, and must be cordoned before it becomes Ready.
         trusts_not_ready = claim is not None or self.is_recorded_as_owners
-        kubelet_alive = self.heartbeat is Heartbeat.ALIVE or (trusts_not_ready and self.is_kubelet_running)
+        kubelet_alive = self.heartbeat is Heartbeat.ALIVE or (trusts_not_ready and self.is_running)
         return Input(
             reclaimed=self.is_reclaimed,
             claim=claim_input,

@@ -13,17 +13,18 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.outdated import node_for_claim
 from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.phase import find_owning_claim, observed_power
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import KindNotServedError, get_or_none
 from homelab_autoscaler.slot.job_identity import job_slot_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
     from homelab_autoscaler.runtime import Cache, Client, Clock
 

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 def find_standing_request(snapshot: SlotSnapshot, operator: SourceState) -> StandingRequest | None:
     """Return the record that the slot should have now."""
     record = _updated_record(snapshot)
-    if record is None or is_kill_switch_on(snapshot) or (snapshot.keep_off and not snapshot.is_kubelet_running):
+    if record is None or is_kill_switch_on(snapshot) or (snapshot.keep_off and not snapshot.is_running):
         return None
     has_ended = has_passed_test(snapshot.slot) if record.untested else _has_adoption_ended(snapshot, record, operator)
     return None if has_ended else record
@@ -90,8 +90,8 @@ def resume_request(snapshot: SlotSnapshot, operator: SourceState) -> ClaimReques
     is_handover = claim is not None and claim.active
     if record is None or (snapshot.is_recorded_as_owners and not is_handover):
         return None
-    powers_on = not snapshot.is_kubelet_running and _is_off_after_power_cut(snapshot)
-    waits = not (is_handover or powers_on or snapshot.is_kubelet_running)
+    powers_on = not snapshot.is_running and _is_off_after_power_cut(snapshot)
+    waits = not (is_handover or powers_on or snapshot.is_running)
     if waits and (claim is None or claim.uid != record.claim_uid):
         return None  # Other sources may start the machine, and power it off if that boot fails.
     timeout = snapshot.group.spec.max_node_provision_time if snapshot.group else None

@@ -31,7 +31,7 @@ def boot_failed_conditions(slot: Node, record: MaintenanceRecord | None) -> list
 def blocked_condition(snapshot: SlotSnapshot) -> Condition | None:
     """Return a condition if the machine is off and a cordon keeps it from being woken again, or None."""
     group = snapshot.group
-    if group is None or group.spec.maintenance is None or snapshot.owning_claim or snapshot.is_kubelet_running:
+    if group is None or group.spec.maintenance is None or snapshot.owning_claim or snapshot.is_running:
         return None
     obstacle = find_cordon_obstacle(snapshot.slot, group, snapshot.node)
     if obstacle is None:

@@ -107,7 +107,7 @@ def autoscaler_request(
     snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
     if group is None or group.spec.wake_on_demand or not is_connected(group) or snapshot.node is None:
         return None
-    is_unusable = not snapshot.is_node_usable
+    is_unusable = not snapshot.is_usable
     if not must_keep_pods and (is_unusable or _is_at_max_size(operator.pool_snapshots(group))):
         return None
     if operator.is_node_empty(snapshot.node_name):
@@ -139,7 +139,7 @@ def plan_wakes(snapshots: Sequence[SlotSnapshot], settings: Settings) -> dict[st
 def next_wake(snapshot: SlotSnapshot, settings: Settings) -> NextWake | None:
     """Return the machine's next wake regardless of the other machines. None if it is on or has no maintenance."""
     group, claim = snapshot.group, snapshot.owning_claim
-    if group is None or group.spec.maintenance is None or snapshot.is_kubelet_running or (claim and claim.active):
+    if group is None or group.spec.maintenance is None or snapshot.is_running or (claim and claim.active):
         return None
     spec, record = group.spec.maintenance, current_record(snapshot)
     off_since = snapshot.now if record.was_on else record.off_since
@@ -239,6 +239,6 @@ def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
         claim = snapshot.owning_claim
         has_wake = (claim is not None and is_wake(claim)) or _continues_shed_wake(snapshot)
         # A force-deleted claim leaves only a pending shutdown, which does not name its source.
-        if has_wake or (snapshot.orphaned_shutdown and snapshot.is_kubelet_running):
+        if has_wake or (snapshot.orphaned_shutdown and snapshot.is_running):
             return f"machine {snapshot.slot.name} is not off yet, and a pool wakes one machine at a time"
     return "the pool has reached its spec.maxSize" if _is_at_max_size(snapshots) else ""

@@ -39,7 +39,7 @@ def current_record(snapshot: SlotSnapshot) -> MaintenanceRecord:
     record = _follow_wake(snapshot, record, now)
     if _is_in_cluster(snapshot):
         record = replace(record, was_on=True, wake_missed_at=None)
-    elif record.was_on and claim is None and not snapshot.is_kubelet_running:
+    elif record.was_on and claim is None and not snapshot.is_running:
         record = replace(record, was_on=False, off_since=now)
     # A machine that a user powered on does not prove that the operator can boot it.
     is_manual = snapshot.power_on_record is not None and snapshot.power_on_record.is_manual

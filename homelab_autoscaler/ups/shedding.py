@@ -35,7 +35,7 @@ def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: Operator
 def _may_have_lost_power(snapshot: SlotSnapshot) -> bool:
     """Return whether a requested machine has no running kubelet, although it was ready or was powered on."""
     claim = snapshot.owning_claim
-    if claim is None or not claim.wants_machine or snapshot.is_kubelet_running:
+    if claim is None or not claim.wants_machine or snapshot.is_running:
         return False
     return bool(snapshot.heartbeat_lost) if claim.phase is ClaimPhase.READY else bool(claim.status.power_requested_at)
 
@@ -44,7 +44,7 @@ def has_lost_ready_machine(snapshot: SlotSnapshot) -> bool:
     """Return whether the slot has a ready claim, and its kubelet no longer reports."""
     claim = snapshot.owning_claim
     is_ready = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
-    return is_ready and not snapshot.is_kubelet_running
+    return is_ready and not snapshot.is_running
 
 
 def desired_record(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> ShedClaim | None:

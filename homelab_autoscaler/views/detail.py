@@ -12,11 +12,12 @@ from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.lifecycle.jobs.pod_problems import describe_exit, redact_command_line
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
+from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name
 from homelab_autoscaler.lifecycle.snapshot_readers import read_heartbeat
 from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ApiError, Client, Clock
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import DeadlineExceededError

@@ -7,7 +7,6 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.slot_objects import recorded_node_name
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.snapshot_readers import (
@@ -17,6 +16,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_scheduled_machine,
 )
 from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.util.sorting import natural_key
 

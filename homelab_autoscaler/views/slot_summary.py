@@ -26,10 +26,10 @@ from homelab_autoscaler.claim.sources import (
 )
 from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.lifecycle import activity
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
 from homelab_autoscaler.phase import unusable_reason
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings

@@ -158,7 +158,7 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
 
 def _deadline_waived(snapshot: SlotSnapshot) -> Condition:
     """Return the condition of a claim whose startup continues after its deadline."""
-    problem = snapshot.gate_blocker(snapshot.node) if snapshot.node else None
+    problem = snapshot.observation.gate_blocker if snapshot.node else None
     fix = f"fix the node ({problem})" if problem else "check the slot's conditions and the operator's log"
     message = (
         "The deadline has passed, but the machine has booted and may be running pods, so the operator keeps trying to "

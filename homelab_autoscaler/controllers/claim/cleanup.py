@@ -33,11 +33,11 @@ from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
 from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.phase import can_finalize_claim
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by

@@ -84,7 +84,7 @@ class DemandIntent:
         planner = WakePlanner(view, self._trigger, inputs.settings, snapshot.now)
         wakes = planner.plan(running_slot=snapshot.slot if is_up else None).wakes
         request = next((wake.request for wake in wakes if wake.slot.uid == snapshot.slot.uid), None)
-        return replace(request, waits_for_node=is_up and not snapshot.is_node_usable) if request else None
+        return replace(request, waits_for_node=is_up and not snapshot.is_usable) if request else None
 
     def _find_requester(self, inputs: IntentInput) -> str:
         """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
@@ -110,10 +110,10 @@ def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
     if not ended_at or any(claim.active for claim in snapshot.claims):
         return False
     record = power_on.current_record(snapshot, inputs.settings)
-    if not snapshot.is_kubelet_running or record.state is PowerOnState.BY_OWNER:
+    if not snapshot.is_running or record.state is PowerOnState.BY_OWNER:
         return False
     up_since = max(record.since or ended_at, ended_at)
-    if not snapshot.is_node_usable and abs(snapshot.now - up_since) > _NODE_STARTUP_WAIT:
+    if not snapshot.is_usable and abs(snapshot.now - up_since) > _NODE_STARTUP_WAIT:
         return False
     return record.is_manual or has_expired or snapshot.takeover.allows()
 
@@ -124,7 +124,7 @@ def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:
     if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
         return None
     may_hand_over = (claim is not None and claim.active) or stays_on_for_pods(snapshot, inputs.settings)
-    if not may_hand_over or not snapshot.is_node_usable:
+    if not may_hand_over or not snapshot.is_usable:
         return None
     in_target = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
     return min_size_request(group) if len(in_target - {snapshot.slot.name}) < group.spec.min_size else None

@@ -66,7 +66,7 @@ def end_force_after_boot(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
     claim = snapshot.owning_claim
     idle = claim.condition(ClaimCondition.IDLE) if claim and claim.wants_machine else None
-    is_waiting = idle is not None and idle.reason == AWAITS_ACTIVITY_CHECK and snapshot.is_kubelet_running
+    is_waiting = idle is not None and idle.reason == AWAITS_ACTIVITY_CHECK and snapshot.is_running
     return activity.find_wait(snapshot.slot, snapshot.now) if is_waiting and not snapshot.is_reclaimed else None
 
 

@@ -13,7 +13,6 @@ from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, sto
 from homelab_autoscaler.lifecycle import annotation_repair, events
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, grace_cordon_patch, has_drain_changes
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
@@ -22,6 +21,7 @@ from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import RuleName, matching_rule
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
 from homelab_autoscaler.schedule.slot_schedule import has_grace_period

@@ -111,7 +111,7 @@ def _request_after_late_suspend(snapshot: SlotSnapshot) -> ClaimRequest | None:
     if claim is None or source_of(claim) is not MANUAL or not snapshot.takeover.may_have_suspended_late:
         return None
     is_blocked = snapshot.freeze or snapshot.power_cut or snapshot.is_reclaimed or is_under_test(snapshot.slot)
-    if is_blocked or snapshot.is_kubelet_running or (record := record_for(claim)) is None:
+    if is_blocked or snapshot.is_running or (record := record_for(claim)) is None:
         return None
     return replace(request_for(snapshot, record), handover_from=claim.uid)
 

@@ -17,11 +17,11 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.lock import read_lock
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_on_demand_taint, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import Operation, next_event
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import MergePatch, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -43,7 +43,7 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     if pending is not None and pending.is_pending:
         if snapshot.reclaim is not None:
             # The owner now controls the power. Without a kubelet, the real state is unknown.
-            warning = "" if snapshot.is_kubelet_running else _RECLAIMED_WARNING
+            warning = "" if snapshot.is_running else _RECLAIMED_WARNING
             return _drop_pending_shutdown(deps, snapshot, warning)
         # Handle the `abandon` annotation here only if the claim is gone or has lost its finalizer, which is what
         # `orphaned_shutdown` means. Otherwise the claim controller handles it, or `finalizer.py` for a deleted slot.

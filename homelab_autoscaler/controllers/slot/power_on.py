@@ -118,8 +118,7 @@ def _has_resumed(heartbeats: HeartbeatTracker, snapshot: SlotSnapshot, record: P
     Any other renewal proves nothing. The machine may be slow to shut down, or may have ignored the command.
     """
     if not record.node_lease_renewed_at:
-        ready = snapshot.node_ready_condition
-        return heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
+        return heartbeats.renewed_after_pause(snapshot.node_name, snapshot.observation.since)
     renewed_at = heartbeats.last_renewal(snapshot.node_name)
     return renewed_at is not None and renewed_at.isoformat() != record.node_lease_renewed_at
 

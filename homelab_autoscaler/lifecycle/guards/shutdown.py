@@ -94,7 +94,7 @@ def undrainable_for_owner(inputs: GuardInput) -> Blocked | None:
 
 def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
     """A machine with an owner stays on unless the operator powered it on. It is drained and reclaimed instead."""
-    if inputs.power_on_record.state is not PowerOnState.BY_OWNER or not inputs.snapshot.is_kubelet_running:
+    if inputs.power_on_record.state is not PowerOnState.BY_OWNER or not inputs.snapshot.is_running:
         return None
     message = "the machine's owner powered it on, so it stays on and is reclaimed after the drain"
     return Blocked(events.POWERED_ON_BY_OWNER, message, inputs.after(inputs.settings.retry_interval))
@@ -133,12 +133,12 @@ def recovering(inputs: GuardInput) -> Blocked | None:
 
 def _boot_end(inputs: GuardInput, resumed_at: datetime) -> datetime:
     """Return when the node should be able to accept pods. Before that, no pod can request the machine."""
-    snapshot, ready = inputs.snapshot, inputs.snapshot.node_ready_condition
-    if snapshot.node is None or ready is None or ready.last_transition_time is None:
+    snapshot, since = inputs.snapshot, inputs.snapshot.observation.since
+    if since is None:
         return resumed_at
     timeout = timedelta(seconds=inputs.settings.registration_timeout(snapshot.slot.spec.startup_timeout))
-    remaining = timeout if snapshot.gate_blocker(snapshot.node) else timedelta()
-    return min(ready.last_transition_time + remaining, resumed_at + timeout)
+    remaining = timedelta() if snapshot.is_usable else timeout
+    return min(since + remaining, resumed_at + timeout)
 
 
 def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:
@@ -228,7 +228,7 @@ def in_use(inputs: GuardInput) -> Blocked | None:
     must_drain = activity.must_pods_leave(snapshot, inputs.operator)
     if must_drain and inputs.job is None:
         return None  # `launch.wait_until_idle` waits after the drain.
-    effect = Effect.DELAY if must_drain or not snapshot.is_kubelet_running else Effect.CANCEL
+    effect = Effect.DELAY if must_drain or not snapshot.is_running else Effect.CANCEL
     return Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval), effect)
 
 
@@ -248,7 +248,7 @@ def retry_backoff(inputs: GuardInput) -> Blocked | None:
     """Wait before repeating a Job that changed nothing. A request can take the machine back in the meantime."""
     snapshot, record = inputs.snapshot, inputs.snapshot.shutdown_record
     refused_at = snapshot.takeover.refused_at
-    if refused_at is None or not snapshot.is_kubelet_running:
+    if refused_at is None or not snapshot.is_running:
         return None
     until = refused_at + timedelta(seconds=_retry_delay(snapshot, inputs.settings))
     message = f"the shutdown is retried after {format_time(until)} ({record.last_error or 'its Job did not run'})"

@@ -13,11 +13,11 @@ from __future__ import annotations
 
 import threading
 from dataclasses import dataclass
-from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import Lease
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.runtime.client.objects import is_older
 
@@ -34,18 +34,6 @@ _PAUSE_FRACTION: Final = 0.375
 """Two renewals that are further apart than this fraction of `heartbeat_timeout`, 15 s by default, show a pause."""
 _NO_LEASE: Final = ""
 """The version of a Lease that does not exist."""
-
-
-class Heartbeat(StrEnum):
-    """What is known about a kubelet.
-
-    NOT_FOUND means that its Node does not exist, or that its Lease has been missing for less than `heartbeat_timeout`.
-    """
-
-    STOPPED = "stopped"
-    ALIVE = "alive"
-    NOT_FOUND = "not_found"
-    UNKNOWN = "unknown"
 
 
 @dataclass(frozen=True, slots=True)

@@ -50,7 +50,7 @@ def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     inputs = snapshot.decision_input()
     is_off = inputs.off_confirmed and matching_rule(inputs).name in _OFF_AND_IDLE_RULES and not snapshot.slot.deleting
     with suppress(ConflictError, NotFoundError):  # The Node has changed, which triggers another reconcile.
-        if snapshot.is_kubelet_running:
+        if snapshot.is_running:
             deps.node_writer.try_apply(node, powered_on_patch(node))
             message = "the kubelet is sending heartbeats"
             _set_suspended(deps, node, suspended=False, reason="HeartbeatResumed", message=message)

@@ -254,7 +254,7 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
 
 
 def _outcome(snapshot: SlotSnapshot, driver_exit: DriverExit | None) -> ProbeOutcome:
-    if driver_exit is not None and driver_exit.unreachable and not snapshot.is_kubelet_running:
+    if driver_exit is not None and driver_exit.unreachable and not snapshot.is_running:
         return ProbeOutcome.SKIPPED  # A machine that is off is not expected to respond.
     if driver_exit is None or driver_exit.code:
         return ProbeOutcome.FAILED
@@ -280,4 +280,4 @@ def _contradicts_cluster(snapshot: SlotSnapshot, reported: PowerAction | None) -
     power = snapshot.slot.spec.power
     # A pool or slot that keeps the Node object while the machine is off may be putting the machine to sleep.
     may_sleep = snapshot.slot.always_keeps_node(snapshot.group) or (power is not None and power.sleep is not None)
-    return snapshot.shutdown_succeeded_since_boot and not snapshot.is_kubelet_running and not may_sleep
+    return snapshot.shutdown_succeeded_since_boot and not snapshot.is_running and not may_sleep

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.phase.observation import Heartbeat
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -83,7 +83,7 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
     """Return the power state based on the Node, the heartbeat and the slot's shutdown history."""
     if snapshot.power is PowerState.ON:
         return KnownPower.ON
-    if snapshot.is_kubelet_running:
+    if snapshot.is_running:
         return KnownPower.NOT_READY
     from_node = power_from_node(snapshot.node, powered_off=_is_known_off(snapshot))
     # The kubelet is not running, so Ready=False is only the last status that it reported before it stopped.

@@ -117,7 +117,7 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     deps.unlaunched.discard(snapshot.key)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)
-    if snapshot.takeover.refused_at and snapshot.is_node_usable:
+    if snapshot.takeover.refused_at and snapshot.is_usable:
         deps.node_writer.uncordon(snapshot.node_name)  # The readiness gate would first wait for the next heartbeat.
 
 

@@ -24,12 +24,12 @@ from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.missing_kubelet import must_keep_relay_on
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.memory import remember_node
 from homelab_autoscaler.lifecycle.startup import reuse
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, patch_metadata, reread
 from homelab_autoscaler.slot import pending_shutdown

@@ -226,7 +226,7 @@ def _stop_early_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) ->
 
 
 def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:
-    return uses_wake_on_lan(snapshot.slot) and snapshot.is_node_usable and snapshot.takeover.maybe_sent_at is None
+    return uses_wake_on_lan(snapshot.slot) and snapshot.is_usable and snapshot.takeover.maybe_sent_at is None
 
 
 def _enforce_job_timeout(

@@ -46,7 +46,7 @@ class OverdueStartups:
     def observe(self, snapshot: SlotSnapshot) -> datetime | None:
         """Record and return when the Node became unusable. None if the Node is usable or no claim is booting."""
         claim = _booting_claim(snapshot)
-        if claim is None or snapshot.is_node_usable:
+        if claim is None or snapshot.is_usable:
             self._unusable_since.pop(snapshot.key, None)
             return None
         uid, since = self._unusable_since.get(snapshot.key, ("", snapshot.now))
@@ -67,7 +67,7 @@ class OverdueStartups:
         if unusable_since is None:
             return not is_node_empty(self._client, snapshot.node_name)
         elapsed, window = snapshot.now - unusable_since, boot_window(claim, snapshot.slot, self._settings)
-        if elapsed >= MAX_RECOVERY_WAIT or (elapsed >= window and not snapshot.was_kubelet_running_within(window)):
+        if elapsed >= MAX_RECOVERY_WAIT or (elapsed >= window and not snapshot.was_running_within(window)):
             return False
 
         def is_protected(pod: Pod) -> bool:
@@ -81,7 +81,7 @@ class OverdueStartups:
 def can_pass_gate(snapshot: SlotSnapshot) -> bool:
     """Return whether the claim's machine has booted and can accept pods, so that only the gate's writes remain."""
     is_at_gate = _booting_claim(snapshot) is not None and snapshot.group is not None and not snapshot.unfinished_jobs()
-    return is_at_gate and snapshot.is_node_usable
+    return is_at_gate and snapshot.is_usable
 
 
 def _booting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:

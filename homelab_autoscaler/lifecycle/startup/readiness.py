@@ -122,7 +122,7 @@ def check(
     identity_problem = snapshot.namespace_conflict or snapshot.identity.wrong_machine_message
     if not node.deleting and not identity_problem:
         patch_error = _label_node(deps, snapshot, node, claim, can_retry=can_retry)
-    problem = patch_error or identity_problem or snapshot.gate_blocker(node)
+    problem = patch_error or identity_problem or snapshot.observation.gate_blocker
 
     requeue_at = deadline
     if not problem:
@@ -273,7 +273,7 @@ def _open_gate(
     if (
         foreign_namespace(node, snapshot.slot)
         or deps.snapshots.identity_checker.check(snapshot.slot, node).wrong_machine_message
-        or snapshot.gate_blocker(node)
+        or not replace(snapshot, node=node).is_usable
         or power_on.current_record(replace(snapshot, node=node), deps.settings).has_resumed  # A reclaim follows.
     ):
         return retry_at, ""

@@ -92,13 +92,13 @@ def _status_stopping(
 ) -> DisplayStatus:
     """Return the status of a machine that no claim requests and that is not confirmed off."""
     has_suspended_job = any(job.suspended for job in snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN))
-    if snapshot.is_kubelet_running and snapshot.next_shutdown_at():
+    if snapshot.is_running and snapshot.next_shutdown_at():
         return DisplayStatus.KEPT_ON
     if inputs.shutdown_in_flight and not has_suspended_job:
         return DisplayStatus.POWERING_OFF
     if _is_shutdown_blocked(snapshot, inputs, true_conditions, settings):
-        return DisplayStatus.KEPT_ON if snapshot.is_kubelet_running else DisplayStatus.UNKNOWN
-    is_draining = snapshot.needs_drain and snapshot.is_kubelet_running and not has_suspended_job
+        return DisplayStatus.KEPT_ON if snapshot.is_running else DisplayStatus.UNKNOWN
+    is_draining = snapshot.needs_drain and snapshot.is_running and not has_suspended_job
     return DisplayStatus.DRAINING if is_draining else DisplayStatus.POWERING_OFF
 
 

@@ -58,7 +58,7 @@ class Metering:
             zone=zone_or_utc(tariff.time_zone),
             leader_since=self._leadership.since,
             outages=self.operator_outages(snapshot.group),
-            running=snapshot.is_kubelet_running,
+            running=snapshot.is_running,
             unsuspended_at=_power_requested_at(snapshot),
             reading_due=slot.spec.may_have_meter and bool(snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)),
             startup_joules=self._meter_total(slot, snapshot.jobs, names.JOB_TYPE_STARTUP),
@@ -127,9 +127,7 @@ def _energy_state(snapshot: SlotSnapshot) -> EnergyState:
     if phase not in {SlotPhase.OFF, SlotPhase.PENDING}:
         return EnergyState.ON
     started_claims = (claim for claim in snapshot.claims if claim.committed and claim.status.power_requested_at)
-    if phase is SlotPhase.PENDING and (
-        snapshot.is_kubelet_running or any(map(snapshot.claim_needs_shutdown, started_claims))
-    ):
+    if phase is SlotPhase.PENDING and (snapshot.is_running or any(map(snapshot.claim_needs_shutdown, started_claims))):
         return EnergyState.ON  # The new claim is still pending, but the machine is or may be on from earlier.
     if power_unknown_since(snapshot.slot):
         return EnergyState.UNKNOWN

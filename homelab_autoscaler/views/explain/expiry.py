@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: datetime, settings: Settings) -> str:
     """Return what happens to the machine when its owning claim expires, if nothing changes until then."""
     expired = _after_expiry(snapshot, claim, max(snapshot.now, expires_at))
-    if expired.freeze is not None and not claim.committed and not snapshot.is_kubelet_running:
+    if expired.freeze is not None and not claim.committed and not snapshot.is_running:
         return "The claim expires without booting the machine, because the pool is still frozen."
     states = ScheduleStateCache()
     state = OperatorState(SlotSchedules(states), intent_table(states))

@@ -395,7 +395,7 @@ def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: Com
             yield Action(f"Correct the {noun}", commands.kubectl_on("edit", invalid))
         case DisplayStatus.CORDONED if not (has_grace_cordon(snapshot.node) or is_cordoned_by_talos(snapshot.node)):
             yield Action("Let the node accept pods again", commands.kubectl("uncordon", node_name))
-        case DisplayStatus.NOT_READY | DisplayStatus.PENDING if snapshot.node and snapshot.is_kubelet_running:
+        case DisplayStatus.NOT_READY | DisplayStatus.PENDING if snapshot.node and snapshot.is_running:
             yield Action("Inspect the node", commands.kubectl("describe", "node", node_name))
         case DisplayStatus.NOT_READY | DisplayStatus.UNKNOWN if slot.spec.power:
             yield commands.suggest("Read the power state from the device", "power", "status", slot.name)

@@ -10,8 +10,8 @@ from homelab_autoscaler.claim.sources import MANUAL
 from homelab_autoscaler.lifecycle.guards.base import OperatorState
 from homelab_autoscaler.lifecycle.handover import find_successor_request
 from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, IntentRow
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_on import current_record
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 

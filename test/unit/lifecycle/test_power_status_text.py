@@ -8,10 +8,10 @@ import pytest
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.output.status_table import ON, powered_on_machines
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
 from homelab_autoscaler.phase.decision_table import RULES
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot

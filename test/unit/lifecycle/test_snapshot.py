@@ -16,7 +16,6 @@ from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import recorded_job_names
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
-from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.snapshot_readers import node_of_scheduled_machine
 from homelab_autoscaler.lifecycle.status.conditions import last_job_failure
@@ -29,6 +28,7 @@ from homelab_autoscaler.phase import (
     next_event,
     state,
 )
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
@@ -229,7 +229,7 @@ def test_missing_node_needs_no_drain_and_has_no_heartbeat(make):
     snapshot = make.snapshot(make.claim(phase="ready", committed=True), heartbeat=Heartbeat.NOT_FOUND)
     assert snapshot.needs_drain is False
     assert snapshot.heartbeat_lost is True
-    assert snapshot.is_kubelet_running is False
+    assert snapshot.is_running is False
 
 
 @pytest.mark.parametrize(
