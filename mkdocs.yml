@@ -150,6 +150,7 @@ nav:
       - design/powered-on.md
       - design/wake-on-demand.md
       - design/ups.md
+      - design/standalone-machines.md
       - design/maintenance-wake.md
       - design/power-drivers.md
       - design/remembered-nodes.md

@@ -183,6 +183,8 @@ class Settings(BaseModel):
     """Time between operations that resume after a mass failure."""
     ups_poll: Seconds = 2.0
     """Interval for reading a UPS."""
+    machine_poll: Seconds = 1.0
+    """Interval of a slot's `spec.probe` during a boot. It is 10 times longer while on, and 60 times while off."""
 
     # Wake on demand
     wake_batch_window: Seconds = 0.5

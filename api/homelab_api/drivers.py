@@ -15,7 +15,7 @@ from pydantic import Field
 from homelab_api.driver_catalog import CHECK_USER, PLUG_IS_BUTTON
 from homelab_api.http_requests import HttpCommand, HttpMeter, HttpQuery, HttpStatus, StateValues
 from homelab_api.meta import KubeModel
-from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, LabelValue, ListType, OneOf
+from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, Host, LabelValue, ListType, OneOf, Port
 
 
 def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
@@ -28,14 +28,6 @@ _NO_CREDENTIALS = CelRule(
     "!self.contains('@') && !self.contains('?')",
     "the address must not contain credentials or a query: put the username and password in the Secret",
 )
-Port = Annotated[int, Bounds(minimum=1, maximum=65535)]
-Host = Annotated[
-    str,
-    Bounds(min_length=1, max_length=253),
-    _pattern_rule("^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$", "a valid host", (
-"use a lower-case host name or an IP address, without brackets, scheme, port or user"
-)),
-]  # fmt: skip
 Url = Annotated[
     str,
     Bounds(min_length=8, max_length=512),

@@ -103,6 +103,8 @@ ANNOTATION_POWER_TEST_PASSED: Final = f"{GROUP}/power-test-passed"
 """A digest of the `spec.power` with which `power test` last passed. Only the CLI reads it."""
 ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 """On a slot or claim, set to its UID: stop waiting for the power-off. The machine may stay on."""
+ANNOTATION_NEEDS_MACHINES: Final = f"{GROUP}/needs-machines"
+"""On a pod: the slots whose machines must be on while the pod runs, separated by commas."""
 ANNOTATION_FORCE_DRAIN: Final = f"{GROUP}/force-drain"
 """Set by `unclaim --force`: ignore use and inhibitors, and delete the pods that cannot be evicted at once.
 

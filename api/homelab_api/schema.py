@@ -191,6 +191,14 @@ GroupName: TypeAlias = Annotated[
     ),
 ]
 """The name of a Group, which must be valid both as an object name and as a label value."""
+Port: TypeAlias = Annotated[int, Bounds(minimum=1, maximum=65535)]
+Host: TypeAlias = Annotated[
+    str,
+    Bounds(min_length=1, max_length=253),
+    pattern_rule("^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$", "a valid host", (
+"use a lower-case host name or an IP address, without brackets, scheme, port or user"
+)),
+]  # fmt: skip
 KindName: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=63),

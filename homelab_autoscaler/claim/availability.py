@@ -98,7 +98,7 @@ class AvailabilityInput:
     @property
     def observation(self) -> Observation:
         """Whether the machine is up and usable, without a read of its kubelet's Lease."""
-        return observe(self.node, self.group)
+        return observe(self.slot, self.node, self.group)
 
 
 def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings) -> Iterator[Obstacle]:

@@ -17,12 +17,13 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimCondition, Reason
+from homelab_api.v2alpha1 import ClaimCondition, PowerState, Reason
 from homelab_api.v2alpha1.power import delayed_stop_seconds
 from homelab_autoscaler.claim.deadlines import heartbeat_lost_at
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
@@ -248,14 +249,14 @@ class Takeover:
 
         The result is None if there is no such command, or if the Node is not Ready.
         """
-        sent_at, ready = self.maybe_sent_at, node.condition("Ready") if node else None
-        if sent_at is None or node is None or ready is None or ready.status != "True":
+        sent_at = self.maybe_sent_at
+        if sent_at is None or (observation := observe(self.slot, node)).power is PowerState.OFF:
             return None
-        ready_since = ready.last_transition_time
+        ready_since, labels = observation.since, node.metadata.labels if node else {}
         if is_far_ahead(ready_since, now) or self._was_used_since(sent_at):
             # A script can suspend the machine and still fail. Counting from Ready would then delay every wake.
             ready_since = None
-        device_delay = delayed_stop_seconds(self.slot.spec.power, node.metadata.labels.get(names.LABEL_ARCH, ""))
+        device_delay = delayed_stop_seconds(self.slot.spec.power, labels.get(names.LABEL_ARCH, ""))
         return max(
             max(sent_at, ready_since or sent_at) + timedelta(seconds=settings.take_back_wait),
             sent_at + timedelta(seconds=device_delay),

@@ -14,8 +14,10 @@ from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
+    from concurrent.futures import Future
 
     from homelab_api.v2alpha1 import Group
+    from homelab_api.v2alpha1.probe import Probe, ProbeStatus
     from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
     from homelab_autoscaler.runtime import Manager
@@ -44,6 +46,7 @@ class ControllerOptions(LifecycleOptions):
         wake_trigger: Which pending pods may wake a machine.
         prometheus_servers: The servers that PrometheusSpotSchedules may query, by name.
         ups_reader: Reads the UPS of each pool. Without one, every UPS is unreachable.
+        prober: Starts one attempt of a slot's probes, without blocking. Without one, no address is allowed.
     """
 
     pod_policy: PodPolicy = field(default_factory=PodPolicy)
@@ -56,6 +59,7 @@ class ControllerOptions(LifecycleOptions):
     wake_trigger: Trigger = field(default_factory=Trigger)
     prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
     ups_reader: UpsReader | None = None
+    prober: Callable[[Probe], Future[ProbeStatus]] | None = None
 
     @property
     def schedule_namespace(self) -> str | None:

@@ -30,11 +30,11 @@ from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, keeps_failing
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
-from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.maintenance.conditions import invalid_spec_conditions
 from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
 from homelab_autoscaler.runtime.cache import CacheNotStartedError
@@ -96,7 +96,7 @@ class GroupReconciler:
         """Return whether `status.on` counts the slot: its kubelet is running, even if the node is not Ready."""
         if slot.spec.unsupported_reason:
             return True  # This version of the operator cannot read the slot, so assume that the machine is on.
-        return wording.kubelet_reports_status(self._deps.cached.nodes.get(slot.spec.kubernetes_node_name))
+        return observe(slot, self._deps.cached.nodes.get(slot.spec.kubernetes_node_name)).is_running
 
     def _update_status(
         self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim], active_freeze: ActiveFreeze | None

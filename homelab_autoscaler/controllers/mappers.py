@@ -8,7 +8,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT, node_name_of_slot
 from homelab_autoscaler.lifecycle.startup.throttle import INDEX_CIRCUIT, circuit_of_slot
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.runtime.controller.predicate import any_of, changed
@@ -143,7 +143,7 @@ class EventMappers:
 
     def nodes_of_slot(self, slot: Node) -> list[Request]:
         """Map a slot to its Kubernetes node."""
-        return [Request(namespace="", name=slot.spec.kubernetes_node_name)]
+        return [Request(namespace="", name=name) for name in node_name_of_slot(slot)]
 
     def nodes_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:
         """Map a NodeReclaim to the Kubernetes node of its slot."""

@@ -49,7 +49,9 @@ class ObservationReconciler:
         if snapshot.power is PowerState.ON or snapshot.node is None:
             # Earlier heartbeat reads must not count towards confirming the next power-off.
             self._deps.heartbeats.forget(snapshot.node_name)
-        written = self._deps.slot_status.write_observed(snapshot, self._conditions(snapshot))
+        written = not snapshot.awaits_probe and self._deps.slot_status.write_observed(
+            snapshot, self._conditions(snapshot)
+        )
         if written:
             return Result()
         # Another writer changed the slot first, which usually triggers another reconcile. Requeue anyway, because this

@@ -24,10 +24,10 @@ def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     suspend, so does one to False, which a kubelet reports first if it restarts on resume.
     """
     node = snapshot.node
-    if node is None or not snapshot.is_running:
+    if not snapshot.is_running or snapshot.is_foreign_node:
         return False
-    if snapshot.is_foreign_node:
-        return False
+    if node is None:
+        return _probe_changed_at(snapshot) != record.previous_ready_change_at
     is_suspended = record.state is PowerOnState.SHUT_DOWN and snapshot.slot.may_suspend
     statuses = ("True", "False") if is_suspended and not _announces_shutdown(node) else ("True",)
     return boot_key(node) != record.previous_boot_id or (
@@ -36,10 +36,10 @@ def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     )
 
 
-def with_current_boot(record: PowerOnRecord, node: CoreNode | None) -> PowerOnRecord:
+def with_current_boot(record: PowerOnRecord, snapshot: SlotSnapshot) -> PowerOnRecord:
     """Return the record with the boot that the next power command applies to."""
-    if node is None:
-        return replace(record, previous_boot_id="", previous_ready_change_at="")
+    if (node := snapshot.node) is None:
+        return replace(record, previous_boot_id="", previous_ready_change_at=_probe_changed_at(snapshot))
     # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
     return replace(
         record, previous_boot_id=boot_key(node), previous_ready_change_at=_ready_changed_at(node, "True", "Unknown")
@@ -92,3 +92,9 @@ def _ready_changed_at(node: CoreNode, *statuses: str) -> str:
     ready = node.condition("Ready")
     changed_at = ready.last_transition_time if ready is not None and ready.status in statuses else None
     return format_time(changed_at) if changed_at else ""
+
+
+def _probe_changed_at(snapshot: SlotSnapshot) -> str:
+    """Return what identifies a boot if there is no Node."""
+    since = snapshot.observation.since
+    return format_time(since) if since else ""

@@ -26,7 +26,12 @@ from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
 from homelab_autoscaler.lifecycle.shutdown.node_deletion import NodeDeleter
 from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, CachedSnapshotReader, UncachedSnapshotReader
+from homelab_autoscaler.lifecycle.snapshot_readers import (
+    INDEX_NODE_NAME,
+    CachedSnapshotReader,
+    ProbedSlots,
+    UncachedSnapshotReader,
+)
 from homelab_autoscaler.lifecycle.startup.cancel import UnlaunchedStartups
 from homelab_autoscaler.lifecycle.startup.overdue import OverdueStartups
 from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
@@ -111,6 +116,7 @@ class Dependencies:
         client.on_response(self.denials.observe)
         cache.add_error_observer(self.denials.observe_watch_error)
         self.heartbeats = HeartbeatTracker(client, clock, settings.heartbeat_timeout)
+        self.probed_slots: ProbedSlots = {}
         self.pods = JobPodInspector(client, settings)
         self.power_status = PowerConditionTracker(client, self.pods)
         self.unlaunched = UnlaunchedStartups()
@@ -119,8 +125,12 @@ class Dependencies:
 
         # Readers.
         reader_args = (self.heartbeats, clock, settings.power_off_wait, IdentityChecker.from_cache(cache))
-        self.snapshots = CachedSnapshotReader(cache, *reader_args, dry_run=options.dry_run)
-        self.uncached_snapshots = UncachedSnapshotReader(client, *reader_args, dry_run=options.dry_run)
+        self.snapshots = CachedSnapshotReader(
+            cache, *reader_args, dry_run=options.dry_run, probed_slots=self.probed_slots
+        )
+        self.uncached_snapshots = UncachedSnapshotReader(
+            client, *reader_args, dry_run=options.dry_run, probed_slots=self.probed_slots
+        )
         self.operator = RunningOperatorState(self, options.namespace, schedules, intent_rows)
 
         # Writers.

@@ -144,7 +144,7 @@ def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: da
     if due_at is not None and due_at <= snapshot.now:
         return f"{requested}, so it gets a new claim"
     when = f"at {format_time(due_at.replace(microsecond=0))}, or " if due_at else ""
-    return f"{requested}. It gets a new claim {when}as soon as its node is Ready"
+    return f"{requested}. It gets a new claim {when}as soon as it is up"
 
 
 def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has_manual_request: bool) -> bool:
@@ -163,6 +163,8 @@ def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has
 
 def _is_failed_boot(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the finished claim's machine never came up properly. A power cycle is the retry for that."""
+    if snapshot.slot.spec.probe is not None:
+        return False  # A failed probe never causes a power-off.
     return claim.status.ready_at is None and not _came_up_after(snapshot, claim) and not snapshot.is_usable
 
 

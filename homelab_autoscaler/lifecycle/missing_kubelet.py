@@ -2,6 +2,7 @@
 
 The owner may be working in another operating system, so such a machine gets no shutdown. Its claim ends, and the slot
 has the conditions PowerUnknown and NeedsHuman until the node is Ready again. See docs/design/powered-on.md.
+The same applies to a standalone machine whose probe fails.
 """
 
 from __future__ import annotations
@@ -21,15 +22,26 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 REASON: Final = "KubeletMissing"
+PROBE_FAILED: Final = "ProbeFailed"
 MESSAGE: Final = (
     "the kubelet is not running. The machine may be suspended or running another operating system, so the operator "
     "does not power it off. If it is suspended, off or hung, start or restart it manually"
 )
 
 
+def describe(snapshot: SlotSnapshot) -> tuple[str, str]:
+    """Return the reason and the message of the conditions."""
+    if snapshot.slot.spec.probe is None:
+        return REASON, MESSAGE
+    fix = "If it is on, check spec.probe and the network"
+    return PROBE_FAILED, f"{snapshot.unusable_reason}, so the operator does not power it off. {fix}"
+
+
 def is_overdue(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the kubelet of such a machine is missing, and no startup may still bring it up."""
-    is_protected = snapshot.has_owner or (snapshot.is_unreachable_after_use and snapshot.has_pending_shutdown)
+    is_protected = snapshot.must_respond_for_shutdown or (
+        snapshot.is_unreachable_after_use and snapshot.has_pending_shutdown
+    )
     if not is_protected or not snapshot.heartbeat_lost:
         return False
     claim, orphaned, group = snapshot.owning_claim, snapshot.orphaned_shutdown, snapshot.group
@@ -51,7 +63,7 @@ def should_drop_shutdown(snapshot: SlotSnapshot, settings: Settings) -> bool:
 def is_reported(slot: Node) -> bool:
     """Return whether the slot's power state is unknown because of a missing kubelet."""
     condition = find_condition(slot.status.conditions, SlotCondition.POWER_UNKNOWN)
-    return condition is not None and condition.reason == REASON
+    return condition is not None and condition.reason in {REASON, PROBE_FAILED}
 
 
 def must_keep_relay_on(snapshot: SlotSnapshot) -> bool:
@@ -62,7 +74,20 @@ def must_keep_relay_on(snapshot: SlotSnapshot) -> bool:
     """
     slot = snapshot.slot
     owner_may_have_suspended = snapshot.is_reclaimable and (_uses_relay(slot, PowerAction.OFF) or is_reported(slot))
-    return (owner_may_have_suspended or snapshot.activity.recently_used) and _uses_relay(slot, PowerAction.ON)
+    may_be_on = owner_may_have_suspended or snapshot.activity.recently_used or _has_unexplained_probe_failure(snapshot)
+    return may_be_on and _uses_relay(slot, PowerAction.ON)
+
+
+def _has_unexplained_probe_failure(snapshot: SlotSnapshot) -> bool:
+    """Return whether a probe fails, and not only because the operator has shut the machine down and left it off."""
+    slot, sent_at, since = snapshot.slot, snapshot.shutdown_record.maybe_sent_at, snapshot.observation.since
+    if slot.spec.probe is None:
+        return False
+    if sent_at is None or since is None or is_reported(slot) or _uses_relay(slot, PowerAction.OFF):
+        return True
+    last = slot.status.last_claim
+    was_started_since = last is not None and (last.requested_at or sent_at) > sent_at
+    return was_started_since or since > sent_at + timedelta(seconds=snapshot.power_off_wait)
 
 
 def _uses_relay(slot: Node, action: PowerAction) -> bool:

@@ -28,8 +28,9 @@ def monitor_operation(deps: Dependencies, namespace: str, name: str) -> datetime
     snapshot = deps.snapshots.read(namespace, name)
     if snapshot is None or snapshot.is_reclaimed or snapshot.dry_run:
         return None
-    if deps.job_stopper.stopped_job(snapshot) is not None:
-        return deps.after_requeue_delay(snapshot.now)  # The slot controller is finding out whether the Job ran.
+    # Wait for the first probe, or for the slot controller to find out whether a stopped Job ran.
+    if snapshot.awaits_probe or deps.job_stopper.stopped_job(snapshot) is not None:
+        return deps.after_requeue_delay(snapshot.now)
     claim = snapshot.owning_claim
     state = phase.state(snapshot.decision_input())
     if state is MachineState.SHUTTINGDOWN:

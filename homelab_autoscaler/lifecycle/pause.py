@@ -73,7 +73,7 @@ def unusable_node_wait(snapshot: SlotSnapshot) -> str | None:
 def cordon_pause_end(snapshot: SlotSnapshot) -> datetime | None:
     """Return when the pause for a foreign cordon ends at the latest, or None if there is no such pause now."""
     claim = _starting_claim(snapshot)
-    if claim is None or found_machine_running(snapshot):
+    if claim is None or not snapshot.node_name or found_machine_running(snapshot):
         return None
     if snapshot.node is not None and not has_foreign_cordon(snapshot.node):
         return None

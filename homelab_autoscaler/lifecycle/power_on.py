@@ -354,13 +354,14 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
     record = _enter(PowerOnState.BY_OPERATOR, snapshot, record)
     stage = BootStage.STOPPED if record.reclaimed_boot_id else None
     record = replace(record, startup_claim_uid="" if may_be_hung else claim_uid, reclaimed_boot_stage=stage)
-    return with_current_boot(replace(record, had_owner=snapshot.is_reclaimable), snapshot.node)
+    return with_current_boot(replace(record, had_owner=snapshot.is_reclaimable), snapshot)
 
 
 def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, lease_renewed_at: str) -> PowerOnRecord:
     """Return the record to store when a shutdown Job has succeeded."""
     record = stored or PowerOnRecord(PowerOnState.OFF)
-    record = record if record.previous_boot_id else with_current_boot(record, snapshot.node)
+    if not (record.previous_boot_id or record.previous_ready_change_at):
+        record = with_current_boot(record, snapshot)
     if snapshot.node is not None and snapshot.slot.may_suspend:
         record = with_status_at_suspend(record, snapshot.node)
     return replace(
@@ -415,7 +416,7 @@ def with_boot_during_claim(inputs: IntentInput, record: PowerOnRecord) -> PowerO
         releases = (intent.release if snapshot.freeze else intent.due_release for intent in intents)
         if inputs.operator.schedule_objection(snapshot, claim) or any(releases):
             return manual_record(snapshot, record, inputs.settings)
-    return with_current_boot(replace(record, claim_uid=claim.uid), snapshot.node)
+    return with_current_boot(replace(record, claim_uid=claim.uid), snapshot)
 
 
 def may_owner_have_booted(snapshot: SlotSnapshot) -> bool:

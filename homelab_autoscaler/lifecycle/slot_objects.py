@@ -13,7 +13,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
 from homelab_autoscaler.phase import find_owning_claim, superseded_claims
-from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe
+from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe, observe_probe
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
@@ -55,6 +55,7 @@ class SlotObjects:
         identity: Whether the Node belongs to this slot's physical machine.
         schedules: The ScheduledMachines that refer to the slot.
         dry_run: Whether the operator runs in dry-run mode.
+        awaits_probe: `status.probe` is not the latest result of this process, for example after a restart.
     """
 
     slot: Node
@@ -69,6 +70,7 @@ class SlotObjects:
     identity: IdentityCheck = field(default_factory=IdentityCheck)
     schedules: tuple[ScheduledMachine, ...] = ()
     dry_run: bool = False
+    awaits_probe: bool = False
 
     # The slot, its claims and its pool
 
@@ -162,7 +164,7 @@ class SlotObjects:
     @cached_property
     def observation(self) -> Observation:
         """Whether the machine is up and usable, and since when."""
-        return observe(self.node, self.group, self.heartbeat)
+        return observe_probe(None) if self.awaits_probe else observe(self.slot, self.node, self.group, self.heartbeat)
 
     @property
     def node_name(self) -> str:
@@ -282,6 +284,11 @@ class SlotObjects:
         """Whether the machine is reclaimable, or was when it was powered on or lost its kubelet."""
         had_owner = self.power_on_record is not None and self.power_on_record.had_owner
         return self.is_reclaimable or self.is_recorded_as_owners or (had_owner and self.power is PowerState.OFF)
+
+    @property
+    def must_respond_for_shutdown(self) -> bool:
+        """Whether the machine gets no power-off while it is down, because it may then be in use."""
+        return self.has_owner or self.slot.spec.probe is not None
 
     def was_ejected(self, reclaim: NodeReclaim) -> bool:
         """Return whether the slot records that the Node was emptied for this reclaim."""

@@ -66,8 +66,8 @@ class SlotSnapshot(SlotObjects):
     @property
     def may_be_running(self) -> bool:
         """Whether the kubelet runs, a shutdown is pending, or the Node exists and is not confirmed off."""
-        if self.slot.spec.unsupported_reason:
-            return True  # The spec cannot be parsed, so assume that the machine is on.
+        if self.slot.spec.unsupported_reason or self.awaits_probe:
+            return True  # Its state is unknown.
         inputs = self.decision_input()
         return inputs.counts_as_on or (self.node is not None and not inputs.off_confirmed)
 
@@ -185,9 +185,11 @@ class SlotSnapshot(SlotObjects):
         if record is not None and record.node_lease_renewed_at:
             ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.
         claim = self.owning_claim
-        not_requested = claim is None or not claim.wants_machine
-        shutdown_pending = not_requested and self.has_pending_shutdown
-        if ended is None or not (self.is_running or shutdown_pending):
+        is_requested = claim is not None and claim.wants_machine
+        shutdown_pending = not is_requested and self.has_pending_shutdown
+        # A probe fails as soon as its service stops, which can be long before the machine is off.
+        may_be_stopping = self.slot.spec.probe is not None and is_requested
+        if ended is None or not (self.is_running or shutdown_pending or may_be_stopping):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None
@@ -330,7 +332,7 @@ class SlotSnapshot(SlotObjects):
             claim=claim_input,
             power=self.power,
             usable=self.unusable_reason is None,
-            off_confirmed=off and self.is_kubelet_stopped,
+            off_confirmed=off and self.is_kubelet_stopped and not self.awaits_probe,
             shutdown_pending=self.has_pending_shutdown,
             not_ready_but_alive=off and kubelet_alive,
             shutdown_in_flight=shutdown_in_flight,

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
+from homelab_api.v2alpha1.probe import Probe, ProbeStatus
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
 from homelab_autoscaler.lifecycle.node.outdated import node_for_claim
@@ -39,6 +40,8 @@ INDEX_SCHEDULED_SLOT: Final = "scheduled-slot"
 """Index of ScheduledMachines by `<namespace>/<slot>`."""
 INDEX_GROUP: Final = "group"
 """Index of slots by `<namespace>/<group>`."""
+ProbedSlots = dict[tuple[str, str], tuple[Probe, ProbeStatus]]
+"""The probe of each standalone machine and its latest result, by the slot's namespace and name."""
 
 
 def slot_of_claim(claim: NodeClaim) -> Iterable[str]:
@@ -65,7 +68,7 @@ def node_of_scheduled_machine(machine: ScheduledMachine) -> Iterable[str]:
 
 def node_name_of_slot(slot: Node) -> Iterable[str]:
     """Return a slot's `INDEX_NODE_NAME` key."""
-    return (slot.spec.kubernetes_node_name,)
+    return filter(None, (slot.spec.kubernetes_node_name,))
 
 
 def group_of_slot(slot: Node) -> Iterable[str]:
@@ -97,6 +100,14 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
     return heartbeats.read(node, verify_lease=claim is not None)
 
 
+def _awaits_probe(slot: Node, probed_slots: ProbedSlots | None) -> bool:
+    if slot.spec.probe is None or probed_slots is None or slot.spec.unsupported_reason:
+        return False
+    probe, latest = probed_slots.get((slot.namespace, slot.name), (None, None))
+    stored = slot.status.probe
+    return probe != slot.spec.probe or latest is None or stored is None or latest.state is not stored.state
+
+
 class CachedSnapshotReader:
     """Builds snapshots from the informer caches, which may lag behind the API server.
 
@@ -112,8 +123,9 @@ class CachedSnapshotReader:
         identity_checker: IdentityChecker,
         *,
         dry_run: bool = False,
+        probed_slots: ProbedSlots | None = None,
     ) -> None:
-        self._dry_run = dry_run
+        self._dry_run, self._probed_slots = dry_run, probed_slots
         self.identity_checker = identity_checker
         self._slots = cache.lister(Node)
         self._groups = cache.lister(Group)
@@ -147,6 +159,7 @@ class CachedSnapshotReader:
             identity=self.identity_checker.check(slot, node),
             schedules=tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}")),
             dry_run=self._dry_run,
+            awaits_probe=_awaits_probe(slot, self._probed_slots),
         )
 
     def orphaned_reclaim(self, namespace: str, name: str) -> NodeReclaim | None:
@@ -164,6 +177,7 @@ class UncachedSnapshotReader:
         power_off_wait: The settle time after a shutdown Job, in seconds.
         identity_checker: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
         dry_run: Whether the operator runs in dry run mode.
+        probed_slots: The results of this process. With None, the stored `status.probe` is trusted.
     """
 
     def __init__(
@@ -175,8 +189,9 @@ class UncachedSnapshotReader:
         identity_checker: IdentityChecker,
         *,
         dry_run: bool = False,
+        probed_slots: ProbedSlots | None = None,
     ) -> None:
-        self._dry_run = dry_run
+        self._dry_run, self._probed_slots = dry_run, probed_slots
         self._client = client
         self.identity_checker = identity_checker
         self._heartbeats = heartbeats
@@ -210,6 +225,7 @@ class UncachedSnapshotReader:
             identity=self.identity_checker.check(slot, node),
             schedules=schedules,
             dry_run=self._dry_run,
+            awaits_probe=_awaits_probe(slot, self._probed_slots),
         )
 
     def _list_schedules(self, slot: Node) -> list[ScheduledMachine]:

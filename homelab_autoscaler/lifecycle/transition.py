@@ -46,6 +46,7 @@ class OperationEnd:
         unreachable: The power driver could not reach the machine.
         inhibited: The machine refused the command because of a systemd inhibitor, and nothing has changed.
         last_error: The error that the power driver or the pod reported.
+        passed_gate: The machine passed the readiness gate.
     """
 
     event: EndEvent
@@ -58,6 +59,7 @@ class OperationEnd:
     unreachable: bool = False
     inhibited: bool = False
     last_error: str = ""
+    passed_gate: bool = False
 
 
 class RequeueError(Exception):

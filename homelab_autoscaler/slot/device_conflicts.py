@@ -134,7 +134,7 @@ def find_device_conflicts(slot: Node, slots_by_device: SlotsByDevice) -> list[De
     conflicts = []
     for path, device in devices_of_slot(slot):
         for other in _other_users(slot, device, slots_by_device):
-            if other.spec.kubernetes_node_name != slot.spec.kubernetes_node_name:
+            if slot.spec.probe or other.spec.kubernetes_node_name != slot.spec.kubernetes_node_name:
                 other_rank = min(_rank(other, own) for _, own in devices_of_slot(other) if _overlap(device, own))
                 conflicts.append(DeviceConflict(slot, path, device, other, _rank(slot, device) < other_rank))
     return sorted(conflicts, key=lambda conflict: (conflict.keeps_device, creation_order(conflict.other)))

@@ -48,7 +48,7 @@ class NodeProtection:
 
     def name_violation(self, name: str) -> str:
         """Return a message if the installation does not allow this node name, otherwise ""."""
-        if not self.allowed_nodes or any(fnmatchcase(name, pattern) for pattern in self.allowed_nodes):
+        if not (name and self.allowed_nodes) or any(fnmatchcase(name, pattern) for pattern in self.allowed_nodes):
             return ""
         return f"node {name} matches no pattern of the Helm value nodes.allowed (flag --allowed-node)"
 
@@ -64,7 +64,7 @@ class NodeProtection:
             return violation
         if node is not None and (marker := control_plane_marker(node)):
             return f"node {name} is a control plane node ({marker})"
-        return f"node {name} runs the operator" if name == self.own_node else ""
+        return f"node {name} runs the operator" if name and name == self.own_node else ""
 
     def hint(self, name: str) -> str:
         """Return what a user can do to let the operator manage a protected node."""
@@ -83,7 +83,11 @@ class NodeProtection:
             is_marked = control_plane_marker(node) is not None and not self._is_known_worker(node)
             if has_control_plane_role(node) or is_marked:
                 return f"node {name} is a control plane node"
-        if name == self.own_node and not any(_can_run_manager(other) for other in self.nodes() if other.name != name):
+        if (
+            name
+            and name == self.own_node
+            and not any(_can_run_manager(other) for other in self.nodes() if other.name != name)
+        ):
             return f"node {name} is the only node that can run the operator"
         return ""
 

@@ -100,6 +100,8 @@ def is_already_handled(request: ReclaimRequest, slot: Node) -> bool:
 
 def is_reclaimable(slot: Node, schedules: Iterable[ScheduledMachine]) -> bool:
     """Return whether the slot or one of its ScheduledMachines enables reclaim by setting `killIfCommands`."""
+    if slot.spec.probe is not None:
+        return False  # The reclaim agent runs only on nodes.
     return bool(slot.spec.kill_if_commands) or any(schedule.spec.kill_if_commands for schedule in schedules)
 
 

@@ -114,7 +114,7 @@ class SlotValidator:
                 yield from self._validate_node_name_change(slot)
         if violation := self._protection.name_violation(name):
             yield FieldCause(_NODE_NAME_PATH, f"Forbidden: {violation}", "FieldValueForbidden")
-        for other in self._slots_of_node(name):
+        for other in self._slots_of_node(name) if name else ():
             if (other.namespace, other.name) != (slot.namespace, slot.name):
                 text = (
                     f'Duplicate value: "{name}" is already used by another slot. A node can have only one slot. Run '

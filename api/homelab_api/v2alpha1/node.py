@@ -8,11 +8,11 @@ from __future__ import annotations
 import re
 from typing import Annotated, ClassVar, Final
 
-from pydantic import Field
+from pydantic import Field, model_validator
 
 from homelab_api import names
 from homelab_api.driver_catalog import TWO_WAY_DRIVERS
-from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
+from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import LOOKUP_NAME, UNKNOWN_NAME, Spec, TolerantObject
 from homelab_api.schema import (
     ANY_STRING,
@@ -45,12 +45,21 @@ from homelab_api.v2alpha1.enums import (
 from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL, MinimalPodSpec
 from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, ActivityCheck, Sleep, SlotPower
+from homelab_api.v2alpha1.probe import Probe, ProbeStatus
 
 Name = Annotated[str, Bounds(max_length=253)]
 
 _COMMAND_FIELDS: Final = ("command", "powerOff", "entity", "commandTopic", "offPayload")
 _SUSPENDS: Final = re.compile(r"(?i)suspend|hibernat|managedsave|rtcwake|/sys/power/state|(?:ctl |[-_./'])sleep(?:'|_)")
 """Matches the `repr` of a command or request that suspends, but not `sleep 5`. A wrong match only keeps a Node."""
+_NODE_COLLECTIONS: Final = (
+    "nodeCapacity",
+    "nodeLabels",
+    "nodeAnnotations",
+    "nodeTaints",
+    "taintsToRemove",
+    "killIfCommands",
+)
 _PHASE_OR_EMPTY: Final = OneOf(("", *SlotPhase))
 
 
@@ -89,11 +98,20 @@ def _one_method_rule(operation: str, state: str) -> CelRule:
         state: The resulting power state, "on" or "off", for the error message.
     """
     drivers = " || ".join(f"has(self.power.{name})" for name in (operation, *TWO_WAY_DRIVERS))
+    wake_only = " || has(self.probe) && !has(self.shutdownPodSpec)" if operation == "shutdown" else ""
     return CelRule(
-        f"has(self.{operation}PodSpec) != (has(self.power) && ({drivers}))",
+        f"has(self.{operation}PodSpec) != (has(self.power) && ({drivers})){wake_only}",
         f"exactly one way to power {state} the machine is required: set either a driver in spec.power or "
         f"spec.{operation}PodSpec",
         field_path=f".{operation}PodSpec",
+    )
+
+
+def _node_only_rule(field: str, is_unset: str = "size({}) == 0") -> CelRule:
+    return CelRule(
+        f"!has(self.probe) || !has(self.{field}) || {is_unset.format(f'self.{field}')}",
+        f"{field} needs a Kubernetes node: remove it from a slot that has a probe",
+        field_path=f".{field}",
     )
 
 
@@ -109,10 +127,25 @@ class Circuit(KubeModel):
 class SlotSpec(Spec):
     """Desired state of a slot. The operator never writes it."""
 
-    rules: ClassVar[tuple[CelRule, ...]] = (_one_method_rule("startup", "on"), _one_method_rule("shutdown", "off"))
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        CelRule(
+            "has(self.kubernetesNodeName) != has(self.probe)",
+            "set exactly one of kubernetesNodeName, for a Kubernetes node, and probe, for any other machine",
+            field_path=".kubernetesNodeName",
+        ),
+        _one_method_rule("startup", "on"),
+        _one_method_rule("shutdown", "off"),
+        *map(_node_only_rule, _NODE_COLLECTIONS),
+        _node_only_rule("reclaimPodSpec", "false"),
+        _node_only_rule("allowControlPlane", "!{}"),
+    )
 
-    kubernetes_node_name: Annotated[DnsSubdomain, LOOKUP_NAME]
+    kubernetes_node_name: Annotated[DnsSubdomain, LOOKUP_NAME] = Field(default="", exclude_if=lambda name: not name)
     """Node name that the machine's kubelet registers. It cannot change while a claim is active."""
+    probe: Probe | None = None
+    """For a machine that is not a Kubernetes node: how the operator sees that it is on. Its shutdown is optional."""
+    depends_on: Annotated[list[DnsSubdomain], ListType("set"), Bounds(max_items=8)] = Field(default_factory=list)
+    """Slots in this namespace whose machines must be on while this one is, for example its hypervisor."""
     power: SlotPower | None = None
     """Built-in power drivers. Power-on and power-off each need either a driver or a custom pod."""
     startup_pod_spec: MinimalPodSpec | None = None
@@ -148,6 +181,20 @@ class SlotSpec(Spec):
     allow_control_plane: bool = False
     """Manage the node even if it has a control plane role or runs the operator. The installation must allow this."""
 
+    @model_validator(mode="before")
+    @classmethod
+    def _set_placeholder_name(cls, spec: object) -> object:
+        """Make sure that only a slot with a probe lacks a node name."""
+        if isinstance(spec, dict) and not any(map(spec.get, ("probe", "kubernetesNodeName", "kubernetes_node_name"))):
+            return {"kubernetesNodeName": UNKNOWN_NAME, **spec}
+        return spec
+
+    @property
+    def has_shutdown(self) -> bool:
+        """Whether the slot has a way to power the machine off. Only a slot with a probe may lack one."""
+        power = self.power
+        return bool(self.shutdown_pod_spec or (power and (power.shutdown or power.has_known_driver(None))))
+
     @property
     def startup_timeout(self) -> int:
         """Timeout of the startup Job in seconds, from the pod spec or the driver."""
@@ -177,10 +224,17 @@ class SlotSpec(Spec):
         """A message naming the setting or driver that needs a newer version of the operator, or "" if there is none."""
         if self.unreadable_field:
             return super().unsupported_reason
-        power = self.power
+        if self.kubernetes_node_name == UNKNOWN_NAME or (self.kubernetes_node_name and self.probe):
+            return "spec.kubernetesNodeName: a slot needs exactly one of kubernetesNodeName and probe"
+        return self._describe_unknown_method()
+
+    def _describe_unknown_method(self) -> str:
+        if self.probe is not None and not all(handler.target for handler in self.probe.handlers):
+            return "spec.probe: this operator version does not support the method of the probe"
+        power, needs_shutdown = self.power, self.probe is None or self.has_shutdown
         if self.startup_pod_spec is None and not (power and power.has_known_driver(power.startup)):
             return "spec.power: this operator version does not support the power-on driver"
-        if self.shutdown_pod_spec is None and not (power and power.has_known_driver(power.shutdown)):
+        if needs_shutdown and self.shutdown_pod_spec is None and not (power and power.has_known_driver(power.shutdown)):
             return "spec.power: this operator version does not support the power-off driver"
         if self.activity_check is not None and not self.activity_check.methods():
             return "spec.activityCheck: this operator version does not support the method of the check"
@@ -260,7 +314,7 @@ class MeterRecord(KubeModel):
 
 
 class SlotStatus(KubeModel):
-    """Observed state of a slot. It is never used to choose an operation. A test lists the readers of `lastClaim`."""
+    """Observed state of a slot. Only `probe` chooses an operation. A test lists the readers of `lastClaim`."""
 
     display_status: DisplayStatus | None = None
     """What is happening to the machine, as shown in the STATUS column. Informational only."""
@@ -271,7 +325,7 @@ class SlotStatus(KubeModel):
     )
     """Up to 64 recent changes of `displayStatus`, oldest first. The timeline in the web UI shows them."""
     power_state: PowerState | None = None
-    """`on` if the node's Ready condition is True, otherwise `off`. The Observed condition has details."""
+    """`on` if the node is Ready or the probe succeeds, otherwise `off`. The Observed condition has details."""
     health: SlotHealth | None = None
     """`healthy` if the node is Ready, `unknown` if `displayStatus` is Unknown, otherwise `offline`."""
     last_startup_time: Time | None = None
@@ -300,6 +354,8 @@ class SlotStatus(KubeModel):
     """Number of boots in the last 24 hours."""
     energy: Annotated[SlotEnergy, SchemaFrom(EnergyRecord)] = None
     """Energy use up to the last phase or power change. `homelab-autoscaler energy` adds the time since then."""
+    probe: ProbeStatus | None = None
+    """The latest result of `spec.probe`."""
     meters: MeterRecord | None = None
     """The power meters that a Job may trust before it removes power."""
     conditions: Conditions = Field(default_factory=list)
@@ -318,11 +374,6 @@ class Node(TolerantObject):
     """The machine and how to power it on and off."""
     status: SlotStatus = Field(default_factory=SlotStatus)
     """Observed state of the machine."""
-
-    @classmethod
-    def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
-        del metadata, status
-        return {"kubernetesNodeName": UNKNOWN_NAME}
 
     @property
     def group(self) -> str:

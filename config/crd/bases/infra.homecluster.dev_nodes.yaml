@@ -58,6 +58,197 @@ spec:
                     digit at each end'
                   messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes
                     and dots, with a letter or digit at each end'''
+              probe:
+                description: 'For a machine that is not a Kubernetes node: how the operator sees that it is on.
+                  Its shutdown is optional.'
+                type: object
+                properties:
+                  tcpSocket:
+                    description: Succeeds if a connection can be opened.
+                    type: object
+                    properties:
+                      host:
+                        description: Host name or IP address of the machine.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
+                          message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                            scheme, port or user'
+                          messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name
+                            or an IP address, without brackets, scheme, port or user'''
+                      port:
+                        description: Port number.
+                        type: integer
+                        format: int64
+                        minimum: 1
+                        maximum: 65535
+                    required:
+                    - host
+                    - port
+                  httpGet:
+                    description: Succeeds if the status is from 200 to 399. Redirects are not followed.
+                    type: object
+                    properties:
+                      host:
+                        description: Host name or IP address of the machine.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
+                          message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                            scheme, port or user'
+                          messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name
+                            or an IP address, without brackets, scheme, port or user'''
+                      port:
+                        description: Port number.
+                        type: integer
+                        format: int64
+                        minimum: 1
+                        maximum: 65535
+                      path:
+                        description: Path of the request.
+                        type: string
+                        maxLength: 256
+                        x-kubernetes-validations:
+                        - rule: self.matches('^/[!-~]*$')
+                          message: 'not a path: begin with a slash and use no spaces'
+                          messageExpression: '''"'' + self + ''" is not a path: begin with a slash and use no spaces'''
+                        default: /
+                      scheme:
+                        description: As in Kubernetes, the certificate of an HTTPS server is not verified.
+                        type: string
+                        enum:
+                        - HTTP
+                        - HTTPS
+                        default: HTTP
+                    required:
+                    - host
+                    - port
+                  timeoutSeconds:
+                    description: Timeout of one attempt.
+                    type: integer
+                    format: int64
+                    minimum: 1
+                    maximum: 10
+                    default: 1
+                  readiness:
+                    description: A second probe, for the machine's service. A claim becomes ready when both probes
+                      succeed.
+                    type: object
+                    properties:
+                      tcpSocket:
+                        description: Succeeds if a connection can be opened.
+                        type: object
+                        properties:
+                          host:
+                            description: Host name or IP address of the machine.
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
+                              message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                                scheme, port or user'
+                              messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
+                                name or an IP address, without brackets, scheme, port or user'''
+                          port:
+                            description: Port number.
+                            type: integer
+                            format: int64
+                            minimum: 1
+                            maximum: 65535
+                        required:
+                        - host
+                        - port
+                      httpGet:
+                        description: Succeeds if the status is from 200 to 399. Redirects are not followed.
+                        type: object
+                        properties:
+                          host:
+                            description: Host name or IP address of the machine.
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
+                              message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                                scheme, port or user'
+                              messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
+                                name or an IP address, without brackets, scheme, port or user'''
+                          port:
+                            description: Port number.
+                            type: integer
+                            format: int64
+                            minimum: 1
+                            maximum: 65535
+                          path:
+                            description: Path of the request.
+                            type: string
+                            maxLength: 256
+                            x-kubernetes-validations:
+                            - rule: self.matches('^/[!-~]*$')
+                              message: 'not a path: begin with a slash and use no spaces'
+                              messageExpression: '''"'' + self + ''" is not a path: begin with a slash and use no
+                                spaces'''
+                            default: /
+                          scheme:
+                            description: As in Kubernetes, the certificate of an HTTPS server is not verified.
+                            type: string
+                            enum:
+                            - HTTP
+                            - HTTPS
+                            default: HTTP
+                        required:
+                        - host
+                        - port
+                      timeoutSeconds:
+                        description: Timeout of one attempt.
+                        type: integer
+                        format: int64
+                        minimum: 1
+                        maximum: 10
+                        default: 1
+                    x-kubernetes-validations:
+                    - rule: has(self.tcpSocket) != has(self.httpGet)
+                      message: set exactly one of tcpSocket, httpGet
+                  aliases:
+                    description: Other names and addresses of the machine that NFS and SMB volumes use. They are
+                      not probed.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 253
+                      minLength: 1
+                      x-kubernetes-validations:
+                      - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
+                        message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                          scheme, port or user'
+                        messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or
+                          an IP address, without brackets, scheme, port or user'''
+                    x-kubernetes-list-type: set
+                    maxItems: 16
+                x-kubernetes-validations:
+                - rule: has(self.tcpSocket) != has(self.httpGet)
+                  message: set exactly one of tcpSocket, httpGet
+              dependsOn:
+                description: Slots in this namespace whose machines must be on while this one is, for example its
+                  hypervisor.
+                type: array
+                items:
+                  type: string
+                  maxLength: 253
+                  minLength: 1
+                  x-kubernetes-validations:
+                  - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                    message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or
+                      digit at each end'
+                    messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                      dashes and dots, with a letter or digit at each end'''
+                x-kubernetes-list-type: set
+                maxItems: 8
               power:
                 description: Built-in power drivers. Power-on and power-off each need either a driver or a custom
                   pod.
@@ -95,8 +286,8 @@ spec:
                         minLength: 1
                         x-kubernetes-validations:
                         - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
-                          message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                            brackets, scheme, port or user'
+                          message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                            scheme, port or user'
                           messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name
                             or an IP address, without brackets, scheme, port or user'''
                       port:
@@ -483,8 +674,8 @@ spec:
                             minLength: 1
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
-                              message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                                brackets, scheme, port or user'
+                              message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                                scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
                                 name or an IP address, without brackets, scheme, port or user'''
                           port:
@@ -1099,8 +1290,8 @@ spec:
                             minLength: 1
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
-                              message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                                brackets, scheme, port or user'
+                              message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                                scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
                                 name or an IP address, without brackets, scheme, port or user'''
                           port:
@@ -1812,8 +2003,8 @@ spec:
                             minLength: 1
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
-                              message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                                brackets, scheme, port or user'
+                              message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                                scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
                                 name or an IP address, without brackets, scheme, port or user'''
                           port:
@@ -2320,8 +2511,8 @@ spec:
                               minLength: 1
                               x-kubernetes-validations:
                               - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
-                                message: 'this is not a valid host: use a lower-case host name or an IP address,
-                                  without brackets, scheme, port or user'
+                                message: 'not a valid host: use a lower-case host name or an IP address, without
+                                  brackets, scheme, port or user'
                                 messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
                                   name or an IP address, without brackets, scheme, port or user'''
                             x-kubernetes-list-type: atomic
@@ -2333,8 +2524,8 @@ spec:
                             minLength: 1
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
-                              message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                                brackets, scheme, port or user'
+                              message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                                scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
                                 name or an IP address, without brackets, scheme, port or user'''
                           secretName:
@@ -3266,8 +3457,8 @@ spec:
                                     minLength: 1
                                     x-kubernetes-validations:
                                     - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
-                                      message: 'this is not a valid host: use a lower-case host name or an IP address,
-                                        without brackets, scheme, port or user'
+                                      message: 'not a valid host: use a lower-case host name or an IP address, without
+                                        brackets, scheme, port or user'
                                       messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case
                                         host name or an IP address, without brackets, scheme, port or user'''
                                   x-kubernetes-list-type: atomic
@@ -5113,8 +5304,8 @@ spec:
                         minLength: 1
                         x-kubernetes-validations:
                         - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
-                          message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                            brackets, scheme, port or user'
+                          message: 'not a valid host: use a lower-case host name or an IP address, without brackets,
+                            scheme, port or user'
                           messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name
                             or an IP address, without brackets, scheme, port or user'''
                       port:
@@ -5563,23 +5754,49 @@ spec:
                 description: Manage the node even if it has a control plane role or runs the operator. The installation
                   must allow this.
                 type: boolean
-            required:
-            - kubernetesNodeName
             x-kubernetes-validations:
+            - rule: has(self.kubernetesNodeName) != has(self.probe)
+              message: set exactly one of kubernetesNodeName, for a Kubernetes node, and probe, for any other machine
+              fieldPath: .kubernetesNodeName
             - rule: has(self.startupPodSpec) != (has(self.power) && (has(self.power.startup) || has(self.power.ipmi)
                 || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox)))
               message: 'exactly one way to power on the machine is required: set either a driver in spec.power or
                 spec.startupPodSpec'
               fieldPath: .startupPodSpec
             - rule: has(self.shutdownPodSpec) != (has(self.power) && (has(self.power.shutdown) || has(self.power.ipmi)
-                || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox)))
+                || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox))) || has(self.probe)
+                && !has(self.shutdownPodSpec)
               message: 'exactly one way to power off the machine is required: set either a driver in spec.power
                 or spec.shutdownPodSpec'
               fieldPath: .shutdownPodSpec
+            - rule: '!has(self.probe) || !has(self.nodeCapacity) || size(self.nodeCapacity) == 0'
+              message: 'nodeCapacity needs a Kubernetes node: remove it from a slot that has a probe'
+              fieldPath: .nodeCapacity
+            - rule: '!has(self.probe) || !has(self.nodeLabels) || size(self.nodeLabels) == 0'
+              message: 'nodeLabels needs a Kubernetes node: remove it from a slot that has a probe'
+              fieldPath: .nodeLabels
+            - rule: '!has(self.probe) || !has(self.nodeAnnotations) || size(self.nodeAnnotations) == 0'
+              message: 'nodeAnnotations needs a Kubernetes node: remove it from a slot that has a probe'
+              fieldPath: .nodeAnnotations
+            - rule: '!has(self.probe) || !has(self.nodeTaints) || size(self.nodeTaints) == 0'
+              message: 'nodeTaints needs a Kubernetes node: remove it from a slot that has a probe'
+              fieldPath: .nodeTaints
+            - rule: '!has(self.probe) || !has(self.taintsToRemove) || size(self.taintsToRemove) == 0'
+              message: 'taintsToRemove needs a Kubernetes node: remove it from a slot that has a probe'
+              fieldPath: .taintsToRemove
+            - rule: '!has(self.probe) || !has(self.killIfCommands) || size(self.killIfCommands) == 0'
+              message: 'killIfCommands needs a Kubernetes node: remove it from a slot that has a probe'
+              fieldPath: .killIfCommands
+            - rule: '!has(self.probe) || !has(self.reclaimPodSpec) || false'
+              message: 'reclaimPodSpec needs a Kubernetes node: remove it from a slot that has a probe'
+              fieldPath: .reclaimPodSpec
+            - rule: '!has(self.probe) || !has(self.allowControlPlane) || !self.allowControlPlane'
+              message: 'allowControlPlane needs a Kubernetes node: remove it from a slot that has a probe'
+              fieldPath: .allowControlPlane
           status:
             type: object
-            description: Observed state of a slot. It is never used to choose an operation. A test lists the readers
-              of `lastClaim`.
+            description: Observed state of a slot. Only `probe` chooses an operation. A test lists the readers of
+              `lastClaim`.
             properties:
               displayStatus:
                 description: What is happening to the machine, as shown in the STATUS column. Informational only.
@@ -5638,7 +5855,7 @@ spec:
                 x-kubernetes-list-type: atomic
                 maxItems: 1024
               powerState:
-                description: '`on` if the node''s Ready condition is True, otherwise `off`. The Observed condition
+                description: '`on` if the node is Ready or the probe succeeds, otherwise `off`. The Observed condition
                   has details.'
                 type: string
                 enum:
@@ -6032,6 +6249,33 @@ spec:
                 required:
                 - since
                 - openInterval
+              probe:
+                description: The latest result of `spec.probe`.
+                type: object
+                properties:
+                  state:
+                    description: The result.
+                    type: string
+                    enum:
+                    - Ready
+                    - NotReady
+                    - NoResponse
+                    - NotAllowed
+                  message:
+                    description: Why a probe fails. It contains nothing from a response except the HTTP status.
+                    type: string
+                    maxLength: 1024
+                  address:
+                    description: The IP address at which the machine last responded.
+                    type: string
+                    maxLength: 64
+                  since:
+                    description: When the machine began or ceased to respond.
+                    type: string
+                    format: date-time
+                    maxLength: 64
+                required:
+                - state
               meters:
                 description: The power meters that a Job may trust before it removes power.
                 type: object

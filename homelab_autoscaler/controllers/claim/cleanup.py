@@ -32,7 +32,7 @@ from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
-from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet
+from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet, standalone
 from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
@@ -69,12 +69,12 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     was_off = can_finalize_claim(snapshot.decision_input()) or manual_power_on.has_outlived_claim(
         snapshot, deps.settings
     )
-    if not has_running_job and was_off:
-        _complete(deps, claim, end_reason(claim))
+    if not has_running_job and (was_off or standalone.is_left_on(snapshot)):
+        _complete(deps, claim, end_reason(claim), "" if was_off else standalone.why_left_on(snapshot))
         return None
     if not has_running_job and missing_kubelet.should_drop_shutdown(snapshot, deps.settings):
         _report_missing_kubelet(deps, snapshot)
-        _complete(deps, claim, end_reason(claim), missing_kubelet.MESSAGE, power_unknown=True)
+        _complete(deps, claim, end_reason(claim), missing_kubelet.describe(snapshot)[1], power_unknown=True)
         return None
     if not has_running_job and _should_give_up_shutdown(deps.settings, snapshot, claim):
         warning = wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)
@@ -207,7 +207,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if _has_unfinished_job(snapshot, claim):
         return requeue_at
-    if claim.phase is ClaimPhase.COMPLETED or _is_abandoned(snapshot, claim):
+    if claim.phase is ClaimPhase.COMPLETED or _is_abandoned(snapshot, claim) or standalone.is_left_on(snapshot):
         return _clean_up_and_remove_finalizer(deps, snapshot, claim)
     # The claim failed, so its machine may still be on.
     owning_claim = snapshot.owning_claim
@@ -263,7 +263,7 @@ def _finalize_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot
 
 
 def _report_missing_kubelet(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
-    condition = new_condition(SlotCondition.POWER_UNKNOWN, True, missing_kubelet.REASON, missing_kubelet.MESSAGE)
+    condition = new_condition(SlotCondition.POWER_UNKNOWN, True, *missing_kubelet.describe(snapshot))
     deps.slot_status.set_conditions(snapshot.slot, condition)
 
 

@@ -39,6 +39,8 @@ class ClaimReconciler:
         now = deps.clock.now()
         if snapshot is not None and snapshot.leftover_message:
             return Result(requeue_after=deps.settings.idle_resync)  # A condition of the slot reports the problem.
+        if snapshot is not None and snapshot.awaits_probe:
+            return Result(requeue_after=deps.settings.requeue_delay)
         if deps.options.dry_run:
             if snapshot is not None:
                 pause_in_dry_run(deps, snapshot, claim)

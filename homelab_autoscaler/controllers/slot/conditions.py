@@ -13,6 +13,7 @@ from homelab_api.conditions import find_condition, new_condition
 from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import ClaimPhase, SlotCondition
+from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.energy.accounting import power_unknown_since
@@ -101,6 +102,9 @@ def _invalid_slot_condition(
 
 
 def _invalid_field_condition(slot: Node, group: Group, policy: PodPolicy) -> Condition | None:
+    if slot.status.probe is not None and slot.status.probe.state is ProbeState.NOT_ALLOWED:
+        message = f"spec.probe: {slot.status.probe.message}"
+        return new_condition(SlotCondition.INVALID_SLOT, True, "AddressNotAllowed", message)
     taint_conflict = next(conflicting_taints(slot, group), None)
     if taint_conflict is not None:
         path, problem = taint_conflict
@@ -188,6 +192,11 @@ def common_conditions(snapshot: SlotSnapshot, settings: Settings, policy: PodPol
 def node_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     """Return the Observed and Usable conditions, which describe the slot's Kubernetes node."""
     known_power, message = wording.power_from_snapshot(snapshot), wording.describe_power(snapshot)
+    if (probe := snapshot.slot.status.probe) is not None:
+        return [
+            new_condition(SlotCondition.OBSERVED, snapshot.is_running, wording.POWER_REASONS[known_power], message),
+            new_condition(SlotCondition.USABLE, snapshot.is_usable, probe.state, snapshot.unusable_reason or ""),
+        ]
     observed = _with_stable_message(
         snapshot,
         new_condition(SlotCondition.OBSERVED, snapshot.node is not None, wording.POWER_REASONS[known_power], message),

@@ -98,6 +98,7 @@ def instead_of_shutdown(alternative: Alternative, step: Step) -> Stage:
 
 
 STAGES: Final = (
+    Stage(when=lambda snapshot, _: snapshot.awaits_probe, steps=(stop_and_requeue,), then=END),
     # The steps below would add a finalizer, and deleting the slot would then power its machine off.
     Stage(when=lambda snapshot, _: bool(snapshot.leftover_message), steps=(status.report_leftover,), then=END),
     Stage(steps=(pause_drain,), on_stop=END),  # Before the dry run, which pauses a drain as a freeze does.

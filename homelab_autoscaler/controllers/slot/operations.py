@@ -188,7 +188,7 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     if (predecessor_job := reuse.running_predecessor_job(snapshot)) is not None:
         result |= StepResult(conditions=(conditions.predecessor_starting(predecessor_job.name),))
     result |= _report_already_on_wait(deps, snapshot)
-    if snapshot.node is not None and (problem := unusable_node_wait(snapshot)):
+    if (snapshot.node or snapshot.is_running) and (problem := unusable_node_wait(snapshot)):
         result |= StepResult(conditions=(conditions.node_unusable(snapshot.node, problem),))
     if (pause_end := cordon_pause_end(snapshot)) is not None:
         result |= StepResult(pause_end, (conditions.startup_paused(snapshot.node_name),))

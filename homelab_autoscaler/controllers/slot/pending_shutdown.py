@@ -15,7 +15,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle import missing_kubelet
+from homelab_autoscaler.lifecycle import missing_kubelet, standalone
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_on_demand_taint, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
@@ -39,6 +39,8 @@ _RECLAIMED_WARNING: Final = (
 def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Drop the pending shutdown of a reclaimed or abandoned machine, or add a missing finalizer."""
     slot = snapshot.slot
+    if standalone.is_left_on(snapshot) and not any(claim.holds_machine for claim in snapshot.claims):
+        return _release_slot(deps, snapshot)
     pending = PendingShutdown.read(slot)
     if pending is not None and pending.is_pending:
         if snapshot.reclaim is not None:
@@ -56,6 +58,16 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     return stop_and_requeue(deps, snapshot)
 
 
+def _release_slot(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Remove the pending shutdown and the finalizer of a machine that gets no shutdown."""
+    slot = snapshot.slot
+    annotations, finalizers = pending_shutdown.removed_annotation(slot), pending_shutdown.without_finalizer(slot)
+    if not annotations and names.FINALIZER_SLOT not in slot.metadata.finalizers:
+        return CONTINUE
+    patch_metadata(deps.client, slot, {"annotations": annotations, "finalizers": finalizers or None})
+    return stop_and_requeue(deps, snapshot)
+
+
 def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Stop trying to shut down an unclaimed machine that has no heartbeat, and either an owner or no attempts left.
 
@@ -66,7 +78,8 @@ def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepRe
     if snapshot.owning_claim is not None or snapshot.orphaned_shutdown is None:
         return CONTINUE
     if missing_kubelet.should_drop_shutdown(snapshot, deps.settings):
-        return _drop_pending_shutdown(deps, snapshot, missing_kubelet.MESSAGE, missing_kubelet.REASON)
+        reason, message = missing_kubelet.describe(snapshot)
+        return _drop_pending_shutdown(deps, snapshot, message, reason)
     if snapshot.shutdown_record.attempts < deps.settings.max_attempts:
         return CONTINUE
     if snapshot.power is not PowerState.OFF or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:

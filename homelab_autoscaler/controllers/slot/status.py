@@ -145,7 +145,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
 def _kubelet_missing(snapshot: SlotSnapshot) -> Condition | None:
     if not missing_kubelet.is_reported(snapshot.slot) or snapshot.is_running or snapshot.is_reclaimed:
         return None
-    return new_condition(SlotCondition.NEEDS_HUMAN, True, missing_kubelet.REASON, missing_kubelet.MESSAGE)
+    return new_condition(SlotCondition.NEEDS_HUMAN, True, *missing_kubelet.describe(snapshot))
 
 
 def _powers_on_by_itself(deps: ControllerDependencies, snapshot: SlotSnapshot) -> list[Condition]:

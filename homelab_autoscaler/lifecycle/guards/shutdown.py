@@ -101,15 +101,17 @@ def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
 
 
 def kubelet_missing(inputs: GuardInput) -> Blocked | None:
-    """A machine with an owner is powered off only while its kubelet runs. It may run another operating system."""
+    """A machine with an owner or a probe is powered off only while it responds. It may run another operating system."""
     snapshot = inputs.snapshot
-    if not snapshot.has_owner or snapshot.heartbeat_lost is False:
+    if not snapshot.must_respond_for_shutdown or snapshot.heartbeat_lost is False:
         return None
     # Cancelling also uncordons the Node, which must not happen to a kept Node that an earlier shutdown has cordoned.
     must_abort = snapshot.heartbeat_lost and snapshot.shutdown_record.in_progress
-    message = "the machine has an owner, so it is powered off only if its kubelet sends a heartbeat"
+    reason, message = missing_kubelet.describe(snapshot)
+    if snapshot.has_owner:
+        message = "the machine has an owner, so it is powered off only if its kubelet sends a heartbeat"
     until = inputs.after(inputs.settings.retry_interval)
-    return Blocked(missing_kubelet.REASON, message, until, Effect.CANCEL if must_abort else Effect.DELAY)
+    return Blocked(reason, message, until, Effect.CANCEL if must_abort else Effect.DELAY)
 
 
 def recovering(inputs: GuardInput) -> Blocked | None:

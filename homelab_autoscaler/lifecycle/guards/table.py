@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.guards import common, shutdown, startup
+from homelab_autoscaler.lifecycle.guards import common, shutdown, standalone, startup
 from homelab_autoscaler.lifecycle.guards.base import Alternative, Blocked, GuardInput
 from homelab_autoscaler.phase import Operation
 
@@ -51,6 +51,7 @@ GUARDS: Final = (
     Guard(common.reclaimed, BOTH, when_shed=KEEPS_CLAIM),
     Guard(common.invalid_slot, BOTH, when_shed=KEEPS_CLAIM),
     Guard(common.previous_controller, BOTH, when_shed=KEEPS_CLAIM),
+    Guard(standalone.unprobed, BOTH, stops_unsuspended_job=False),
     Guard(common.no_longer_requested, BOTH),
     Guard(startup.claim_expired, STARTUP),
     Guard(startup.kept_off, STARTUP),
@@ -65,6 +66,7 @@ GUARDS: Final = (
     Guard(startup.node_renamed, STARTUP),
     Guard(shutdown.kept_on, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.KEEP_ON),
     Guard(shutdown.adoptable, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.ADOPT),
+    Guard(standalone.left_on, SHUTDOWN),
     Guard(shutdown.never_used, SHUTDOWN, when_shed=SKIPPED),
     Guard(shutdown.undrainable_for_owner, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(shutdown.powered_on_by_owner, SHUTDOWN, when_shed=KEEPS_CLAIM, alternative=Alternative.LEAVE_TO_OWNER),
@@ -72,6 +74,7 @@ GUARDS: Final = (
     Guard(shutdown.unreachable_after_use, SHUTDOWN),
     Guard(shutdown.recovering, SHUTDOWN),
     Guard(shutdown.claim_failed_while_running, SHUTDOWN, when_shed=SKIPPED),
+    Guard(standalone.came_up_unclaimed, SHUTDOWN),
     Guard(shutdown.mass_failure, SHUTDOWN, when_shed=SKIPPED),
     Guard(shutdown.return_grace, SHUTDOWN, when_shed=SKIPPED),
     Guard(common.api_denied, BOTH),
@@ -79,6 +82,7 @@ GUARDS: Final = (
     Guard(shutdown.wrong_machine, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(common.shared_device, BOTH, when_shed=KEEPS_CLAIM),
     Guard(shutdown.protected_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
+    Guard(standalone.address_of_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(shutdown.in_use, SHUTDOWN),
     Guard(shutdown.retry_backoff, SHUTDOWN, stops_unsuspended_job=False),
     Guard(shutdown.flapping, SHUTDOWN, when_shed=SKIPPED),

@@ -138,7 +138,8 @@ def meter_ids(slot: Node) -> set[str]:
 
 def _with_last_address(step: DriverStep, slot: Node) -> DriverStep:
     """Add the machine's last known address to a Wake-on-LAN step, so that the packet goes to that network."""
-    address = annotation_values.read_address(slot.metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS))
+    probed = slot.status.probe.address if slot.status.probe else ""
+    address = annotation_values.read_address(probed or slot.metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS))
     if step.driver != WAKE_ON_LAN or not address:
         return step
     return replace(step, settings={**step.settings, "lastAddress": address})

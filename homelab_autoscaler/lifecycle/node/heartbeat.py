@@ -19,7 +19,7 @@ from homelab_api import names
 from homelab_api.core import Lease
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ApiError, NotFoundError
-from homelab_autoscaler.runtime.client.objects import is_older
+from homelab_autoscaler.runtime.client.objects import get_or_none, is_older
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -221,9 +221,7 @@ class HeartbeatTracker:
 
     def _get_lease(self, name: str) -> Lease | None:
         try:
-            return self._client.get(Lease, name, names.NODE_LEASE_NAMESPACE)
-        except NotFoundError:
-            return None
+            return get_or_none(self._client, Lease, name, names.NODE_LEASE_NAMESPACE)
         except ApiError as error:
             if not error.refused:
                 raise

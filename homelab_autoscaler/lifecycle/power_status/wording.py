@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
+from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.phase.observation import Heartbeat
 
 if TYPE_CHECKING:
@@ -39,6 +40,8 @@ class KnownPower(StrEnum):
     """There is no heartbeat. The machine is off, hung or partitioned from the cluster."""
     OFF = "off"
     """A shutdown Job powered the machine off, and there has been no heartbeat since."""
+    NO_RESPONSE = "no response"
+    """A standalone machine that may be on does not respond to its probe."""
     NO_NODE = "no node"
     """No Node is registered, and there is no proof that the machine is off."""
     UNKNOWN = "unknown"
@@ -50,6 +53,7 @@ POWER_REASONS: Final = {
     KnownPower.NOT_READY: "OnNotReady",
     KnownPower.NO_HEARTBEAT: "NoHeartbeat",
     KnownPower.OFF: "Off",
+    KnownPower.NO_RESPONSE: "NoResponse",
     KnownPower.NO_NODE: "NoNode",
     KnownPower.UNKNOWN: "Unknown",
 }
@@ -85,6 +89,12 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
         return KnownPower.ON
     if snapshot.is_running:
         return KnownPower.NOT_READY
+    if snapshot.slot.spec.probe is not None:
+        return (
+            KnownPower.NO_RESPONSE
+            if snapshot.owning_claim or missing_kubelet.is_reported(snapshot.slot)
+            else KnownPower.OFF
+        )
     from_node = power_from_node(snapshot.node, powered_off=_is_known_off(snapshot))
     # The kubelet is not running, so Ready=False is only the last status that it reported before it stopped.
     has_stale_status = from_node is KnownPower.NOT_READY
@@ -97,6 +107,12 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
 
 def describe_power(snapshot: SlotSnapshot) -> str:
     """Return a sentence that describes the power state of the slot's machine."""
+    if snapshot.slot.spec.probe is not None:
+        return snapshot.unusable_reason or "the machine responds to its probe"
+    return _describe_node(snapshot)
+
+
+def _describe_node(snapshot: SlotSnapshot) -> str:
     name = snapshot.node_name
     ready = snapshot.node_ready_condition
     match power_from_snapshot(snapshot):
@@ -112,7 +128,7 @@ def describe_power(snapshot: SlotSnapshot) -> str:
             return f"a shutdown Job powered off the machine, and node {name} has no heartbeat"
         case KnownPower.NO_NODE:
             return f"node {name} is not registered"
-        case KnownPower.UNKNOWN:
+        case _:
             return f"node {name} is not Ready, and it is not known yet whether the kubelet is running"
 
 

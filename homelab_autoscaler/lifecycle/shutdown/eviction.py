@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
+from homelab_api.partial import UNKNOWN_NAME
 from homelab_autoscaler.runtime import ApiError, ConflictError, IncompleteListError, NotFoundError, TooManyRequestsError
 from homelab_autoscaler.slot.ignored_pods import is_instance_manager
 
@@ -92,7 +93,8 @@ def needs_ejection(pod: Pod) -> bool:
 
 def unfinished_pods_selector(node_name: str) -> str:
     """Return the field selector for the Node's pods that have not finished."""
-    return f"spec.nodeName={node_name},status.phase!=Succeeded,status.phase!=Failed"
+    # A standalone machine has no node name, and an empty one would select all unscheduled pods.
+    return f"spec.nodeName={node_name or UNKNOWN_NAME},status.phase!=Succeeded,status.phase!=Failed"
 
 
 def list_unfinished_pods(

@@ -118,7 +118,7 @@ def lock_slot(ctx: TransitionContext) -> None:
         annotations |= record.to_annotation()
     power_on_record = power_on.current_record(snapshot, ctx.deps.settings)
     if power_on_record.state is not PowerOnState.BY_OWNER:  # No power command follows the drain for an owner.
-        annotations |= PowerOnRecord.changes(ctx.slot, boot.with_current_boot(power_on_record, snapshot.node))
+        annotations |= PowerOnRecord.changes(ctx.slot, boot.with_current_boot(power_on_record, snapshot))
     _acquire_lock(ctx, annotations)
 
 

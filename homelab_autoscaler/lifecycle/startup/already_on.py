@@ -84,7 +84,13 @@ def _is_history_known(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     others = (other for other in snapshot.claims if other.uid != claim.uid)
     is_handover = claim.is_successor or unclaimed_since_resume(snapshot.slot, snapshot.group, others)
     is_kept_on = snapshot.power_on_record and kept_on_until(snapshot, snapshot.power_on_record)
-    is_followed = is_handover or is_kept_on or snapshot.takeover.refused_at or _has_replaced_claim(snapshot)
+    is_followed = (
+        snapshot.slot.spec.probe
+        or is_handover
+        or is_kept_on
+        or snapshot.takeover.refused_at
+        or _has_replaced_claim(snapshot)
+    )
     return bool(is_followed) and not snapshot.shutdown_record.in_progress
 
 
@@ -117,7 +123,7 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     deps.unlaunched.discard(snapshot.key)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)
-    if snapshot.takeover.refused_at and snapshot.is_usable:
+    if snapshot.takeover.refused_at and snapshot.node and snapshot.is_usable:
         deps.node_writer.uncordon(snapshot.node_name)  # The readiness gate would first wait for the next heartbeat.
 
 

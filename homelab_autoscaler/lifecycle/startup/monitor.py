@@ -219,7 +219,7 @@ def _wait_for_job(
 def _stop_early_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
     """Delete a Job that waits for a machine that has already returned. Return whether it was deleted."""
     awaits_return = f'"{SHUTTING_DOWN}"' in template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")
-    if not awaits_return or not _needs_no_more_packets(snapshot):
+    if not (awaits_return or snapshot.slot.spec.probe) or not _needs_no_more_packets(snapshot):
         return False
     deps.jobs.delete(job)  # The sender cannot always see that the machine has returned.
     return True

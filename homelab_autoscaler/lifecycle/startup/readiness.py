@@ -91,7 +91,7 @@ class GateStart:
 def check(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
 ) -> OperationEnd | datetime:
-    """Check the Node once.
+    """Check the Node or the probes once.
 
     Returns:
         How the startup ended if the gate has passed or timed out, or else the time by which to check again.
@@ -101,7 +101,13 @@ def check(
     """
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     deps.overdue_startups.observe(snapshot)
-    start = _exclude_pauses(snapshot, start)
+    wait = _wait_for_node if snapshot.slot.spec.probe is None else _wait_for_probes
+    return wait(deps, snapshot, claim, group, _exclude_pauses(snapshot, start))
+
+
+def _wait_for_node(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
+) -> OperationEnd | datetime:
     node = snapshot.node
     extra_seconds = _extra_seconds(deps.settings, snapshot, claim, group)
     if (
@@ -149,6 +155,27 @@ def check(
     if patch_error:  # No watch event reports the end of a denial, so poll.
         return min(deadline, deps.after_retry_interval(snapshot.now))
     return requeue_at
+
+
+def _wait_for_probes(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
+) -> OperationEnd | datetime:
+    """The gate of a standalone machine. Its probe and its readiness probe have the timeouts of a Node."""
+    if snapshot.is_usable:
+        outlasted_at = snapshot.takeover.outlasted_at(None, snapshot.now, deps.settings)
+        return outlasted_at or OperationEnd(EndEvent.JOB_COMPLETED, claim=claim, passed_gate=True)
+    if found_machine_running(snapshot):
+        if deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
+            deps.locks.clear_stale(snapshot.slot)
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
+    extra_seconds = _extra_seconds(deps.settings, snapshot, claim, group)
+    extra_seconds += deps.settings.gate_timeout if snapshot.is_running else 0
+    timeout = _registration_timeout(deps.settings, snapshot, extra_seconds)
+    deadline = (start.power_requested_at or start.at) + timeout
+    if snapshot.now < deadline:
+        return deadline
+    message = f"after {format_duration(timeout)}, {snapshot.unusable_reason}. Check the machine and spec.probe"
+    return _timeout(claim, f"{message}{_registration_hints(snapshot.slot, start.driver_exit())}")
 
 
 def _must_retry_after_timeout(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
@@ -294,7 +321,7 @@ def _open_gate(
     if reason := deps.node_writer.protection_reason(node):
         message = f"{reason}, so it does not get the pool's labels and taints. {deps.protection.hint(node.name)}"
         deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message)
-    return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node), ""
+    return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node, passed_gate=True), ""
 
 
 def _is_ready_condition_current(
@@ -321,8 +348,8 @@ def _timeout(claim: NodeClaim, message: str) -> OperationEnd:
 
 
 def gate_passed(ctx: TransitionContext) -> bool:
-    """Return whether the startup ended with a Node that can accept pods."""
-    return ctx.end.node is not None
+    """Return whether the startup ended with a machine that is usable."""
+    return ctx.end.passed_gate
 
 
 def gate_timed_out(ctx: TransitionContext) -> bool:
@@ -342,8 +369,7 @@ def mark_claim_ready(ctx: TransitionContext) -> None:
 def unlock_and_report(ctx: TransitionContext) -> None:
     """Release the lock, record the machine's identity in the same patch, and report the slot as ready."""
     claim, node = ctx.require_claim(), ctx.end.node
-    assert node is not None
-    slot = ctx.deps.locks.release(ctx.slot, _identity_changes(ctx.slot, node))
+    slot = ctx.deps.locks.release(ctx.slot, _identity_changes(ctx.slot, node) if node else {})
     other_claims = tuple(entry for entry in ctx.snapshot.claims if entry.uid != claim.uid)
     ctx.deps.slot_status.write_from_uncached_node(
         replace(ctx.snapshot, slot=slot, node=node, claims=(*other_claims, claim))

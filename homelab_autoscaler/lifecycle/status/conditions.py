@@ -15,6 +15,7 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 
 if TYPE_CHECKING:
@@ -105,8 +106,11 @@ def recent_shutdown(snapshot: SlotSnapshot) -> list[Condition]:
     return [new_condition(SlotCondition.WAITING, True, "RecentShutdown", message)]
 
 
-def node_unusable(node: CoreNode, problem: str) -> Condition:
+def node_unusable(node: CoreNode | None, problem: str) -> Condition:
     """Return the condition for a claim that found its machine running and waits until the node can accept pods."""
+    if node is None:
+        message = f"{problem}. Its claim waits without a timeout. Fix the service or spec.probe.readiness"
+        return new_condition(SlotCondition.WAITING, True, PROBE_FAILED, message)
     if node.deleting:
         fix = "let the deletion of the Node finish, then restart the kubelet"
     elif has_foreign_cordon(node):

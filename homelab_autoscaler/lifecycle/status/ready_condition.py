@@ -12,7 +12,9 @@ from homelab_api.conditions import Severity, new_condition
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
+from homelab_autoscaler.lifecycle.standalone import is_left_on
 from homelab_autoscaler.phase import ClaimKind, RuleName, is_being_scaled_down, matching_rule
 
 if TYPE_CHECKING:
@@ -54,7 +56,8 @@ def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
         return True
     if snapshot.power is PowerState.OFF and find_claim_to_renew(snapshot.slot, snapshot.claims):
         return False
-    return matching_rule(snapshot.decision_input()).name in _SETTLED_RULES
+    is_settled = matching_rule(snapshot.decision_input()).name in _SETTLED_RULES
+    return is_settled or (snapshot.owning_claim is None and is_left_on(snapshot))
 
 
 def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> Condition:
@@ -74,8 +77,10 @@ def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> 
         message += f"; see the condition {problems[0].type}" if problems else ""
         return new_condition(SlotCondition.READY, True, "InIntendedState", message)
     if snapshot.decision_input().claim_kind is ClaimKind.READY:
-        message += f", but node {snapshot.node_name} is not Ready. Check the machine"
-        return new_condition(SlotCondition.READY, False, "NodeNotReady", message)
+        reason, problem = "NodeNotReady", f"node {snapshot.node_name} is not Ready"
+        if snapshot.slot.spec.probe is not None:
+            reason, problem = PROBE_FAILED, "it does not respond to its probe"
+        return new_condition(SlotCondition.READY, False, reason, f"{message}, but {problem}. Check the machine")
     return new_condition(SlotCondition.READY, False, "Progressing", message)
 
 

@@ -45,7 +45,9 @@ from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.node_agent import KubeletTimings, NodeSpec
+from virtual.activity import ACTIVITY_CHECK
 from virtual.operator import WATCHED_KINDS, FakeLeadership, OperatorKilled, RecordedEvent, VirtualOperator
+from virtual.probes import FakeProber
 from virtual.scripts import PowerScript, ScriptRuntime
 from virtual.shuffled import ShuffledOperator
 from virtual.ups import FakeUps
@@ -192,11 +194,13 @@ class VirtualCluster:
         self.operator: VirtualOperator | None = None
         self.create_operator: Callable[..., VirtualOperator] = VirtualOperator
         self.ups = FakeUps(self.time.now)
+        self.prober = FakeProber(self.room)
         self.assembly = ControllerOptions(
             namespace=NAMESPACE,
             jobs=JobOptions(driver_image=lambda: "manager"),
             allow_control_plane=True,
             ups_reader=self.ups,
+            prober=self.prober,
         )
         self.failure: BaseException | None = None
         self._interceptor: Callable[[str, str], tuple[int, bytes] | None] = lambda *_: None
@@ -423,6 +427,12 @@ class VirtualCluster:
         if create_slot:
             self.client.create_json(Node, self.slot_body(name, group, **(slot or {})), NAMESPACE)
         return name
+
+    def add_standalone_machine(self, name: str = "m", slot: JsonObject | None = None, **machine: Any) -> str:
+        """Like `add_machine`, but it registers no Node, and its slot has a probe and an activity check."""
+        probe = {"tcpSocket": {"host": f"{name}.lan", "port": 22}}
+        spec = {"kubernetesNodeName": None, "probe": probe, "activityCheck": ACTIVITY_CHECK, **(slot or {})}
+        return self.add_machine(name, slot=spec, join_refused=True, **machine)
 
     def call_in_loop(self, action: Callable[[], Any]) -> Any:
         """Call a function on the event loop and return its result."""

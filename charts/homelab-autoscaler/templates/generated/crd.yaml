@@ -1782,7 +1782,7 @@ spec:
                           minLength: 1
                           type: string
                           x-kubernetes-validations:
-                            - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                            - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                               rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                         hostKey:
@@ -1850,6 +1850,19 @@ spec:
                   required:
                     - name
                   type: object
+                dependsOn:
+                  description: 'Slots in this namespace whose machines must be on while this one is, for example its hypervisor.'
+                  items:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                      - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                        messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                        rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                  maxItems: 8
+                  type: array
+                  x-kubernetes-list-type: set
                 killIfCommands:
                   description: 'Programs that trigger a reclaim when they start on the machine. Requires the reclaim agent.'
                   items:
@@ -2034,7 +2047,7 @@ spec:
                           minLength: 1
                           type: string
                           x-kubernetes-validations:
-                            - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                            - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                               rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                         hardAfterSeconds:
@@ -3820,7 +3833,7 @@ spec:
                                       minLength: 1
                                       type: string
                                       x-kubernetes-validations:
-                                        - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                        - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
                                           messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                           rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                                     maxItems: 8
@@ -4029,7 +4042,7 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
                                   messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             hostKey:
@@ -4085,7 +4098,7 @@ spec:
                                 minLength: 1
                                 type: string
                                 x-kubernetes-validations:
-                                  - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                  - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
                                     messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                     rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                               maxItems: 8
@@ -4097,7 +4110,7 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
                                   messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             secretName:
@@ -5069,7 +5082,7 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
                                   messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             authProtocol:
@@ -5342,7 +5355,7 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
                                   messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             interface:
@@ -5441,6 +5454,167 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
                           rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
                   type: object
+                probe:
+                  description: 'For a machine that is not a Kubernetes node: how the operator sees that it is on. Its shutdown is optional.'
+                  properties:
+                    aliases:
+                      description: 'Other names and addresses of the machine that NFS and SMB volumes use. They are not probed.'
+                      items:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                          - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                            messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
+                            rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: set
+                    httpGet:
+                      description: 'Succeeds if the status is from 200 to 399. Redirects are not followed.'
+                      properties:
+                        host:
+                          description: 'Host name or IP address of the machine.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                              messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
+                              rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                        path:
+                          default: '/'
+                          description: 'Path of the request.'
+                          maxLength: 256
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a path: begin with a slash and use no spaces'
+                              messageExpression: '''"'' + self + ''" is not a path: begin with a slash and use no spaces'''
+                              rule: 'self.matches(''^/[!-~]*$'')'
+                        port:
+                          description: 'Port number.'
+                          format: int64
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        scheme:
+                          default: HTTP
+                          description: 'As in Kubernetes, the certificate of an HTTPS server is not verified.'
+                          enum:
+                            - HTTP
+                            - HTTPS
+                          type: string
+                      required:
+                        - host
+                        - port
+                      type: object
+                    readiness:
+                      description: 'A second probe, for the machine''s service. A claim becomes ready when both probes succeed.'
+                      properties:
+                        httpGet:
+                          description: 'Succeeds if the status is from 200 to 399. Redirects are not followed.'
+                          properties:
+                            host:
+                              description: 'Host name or IP address of the machine.'
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
+                                  rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                            path:
+                              default: '/'
+                              description: 'Path of the request.'
+                              maxLength: 256
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'not a path: begin with a slash and use no spaces'
+                                  messageExpression: '''"'' + self + ''" is not a path: begin with a slash and use no spaces'''
+                                  rule: 'self.matches(''^/[!-~]*$'')'
+                            port:
+                              description: 'Port number.'
+                              format: int64
+                              maximum: 65535
+                              minimum: 1
+                              type: integer
+                            scheme:
+                              default: HTTP
+                              description: 'As in Kubernetes, the certificate of an HTTPS server is not verified.'
+                              enum:
+                                - HTTP
+                                - HTTPS
+                              type: string
+                          required:
+                            - host
+                            - port
+                          type: object
+                        tcpSocket:
+                          description: 'Succeeds if a connection can be opened.'
+                          properties:
+                            host:
+                              description: 'Host name or IP address of the machine.'
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
+                                  rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                            port:
+                              description: 'Port number.'
+                              format: int64
+                              maximum: 65535
+                              minimum: 1
+                              type: integer
+                          required:
+                            - host
+                            - port
+                          type: object
+                        timeoutSeconds:
+                          default: 1
+                          description: 'Timeout of one attempt.'
+                          format: int64
+                          maximum: 10
+                          minimum: 1
+                          type: integer
+                      type: object
+                      x-kubernetes-validations:
+                        - message: 'set exactly one of tcpSocket, httpGet'
+                          rule: 'has(self.tcpSocket) != has(self.httpGet)'
+                    tcpSocket:
+                      description: 'Succeeds if a connection can be opened.'
+                      properties:
+                        host:
+                          description: 'Host name or IP address of the machine.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                              messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
+                              rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                        port:
+                          description: 'Port number.'
+                          format: int64
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                      required:
+                        - host
+                        - port
+                      type: object
+                    timeoutSeconds:
+                      default: 1
+                      description: 'Timeout of one attempt.'
+                      format: int64
+                      maximum: 10
+                      minimum: 1
+                      type: integer
+                  type: object
+                  x-kubernetes-validations:
+                    - message: 'set exactly one of tcpSocket, httpGet'
+                      rule: 'has(self.tcpSocket) != has(self.httpGet)'
                 reclaimPodSpec:
                   description: 'Custom pod that makes a reclaimed machine leave the cluster without powering it off.'
                   properties:
@@ -6343,20 +6517,45 @@ spec:
                   x-kubernetes-validations:
                     - message: 'watts.idle is greater than watts.max: lower idle or raise max'
                       rule: '!has(self.idle) || !has(self.max) || self.max == 0 || self.idle <= self.max'
-              required:
-                - kubernetesNodeName
               type: object
               x-kubernetes-validations:
+                - fieldPath: '.kubernetesNodeName'
+                  message: 'set exactly one of kubernetesNodeName, for a Kubernetes node, and probe, for any other machine'
+                  rule: 'has(self.kubernetesNodeName) != has(self.probe)'
                 - fieldPath: '.startupPodSpec'
                   message: 'exactly one way to power on the machine is required: set either a driver in spec.power or spec.startupPodSpec'
                   rule: 'has(self.startupPodSpec) != (has(self.power) && (has(self.power.startup) || has(self.power.ipmi) || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox)))'
                 - fieldPath: '.shutdownPodSpec'
                   message: 'exactly one way to power off the machine is required: set either a driver in spec.power or spec.shutdownPodSpec'
-                  rule: 'has(self.shutdownPodSpec) != (has(self.power) && (has(self.power.shutdown) || has(self.power.ipmi) || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox)))'
+                  rule: 'has(self.shutdownPodSpec) != (has(self.power) && (has(self.power.shutdown) || has(self.power.ipmi) || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox))) || has(self.probe) && !has(self.shutdownPodSpec)'
+                - fieldPath: '.nodeCapacity'
+                  message: 'nodeCapacity needs a Kubernetes node: remove it from a slot that has a probe'
+                  rule: '!has(self.probe) || !has(self.nodeCapacity) || size(self.nodeCapacity) == 0'
+                - fieldPath: '.nodeLabels'
+                  message: 'nodeLabels needs a Kubernetes node: remove it from a slot that has a probe'
+                  rule: '!has(self.probe) || !has(self.nodeLabels) || size(self.nodeLabels) == 0'
+                - fieldPath: '.nodeAnnotations'
+                  message: 'nodeAnnotations needs a Kubernetes node: remove it from a slot that has a probe'
+                  rule: '!has(self.probe) || !has(self.nodeAnnotations) || size(self.nodeAnnotations) == 0'
+                - fieldPath: '.nodeTaints'
+                  message: 'nodeTaints needs a Kubernetes node: remove it from a slot that has a probe'
+                  rule: '!has(self.probe) || !has(self.nodeTaints) || size(self.nodeTaints) == 0'
+                - fieldPath: '.taintsToRemove'
+                  message: 'taintsToRemove needs a Kubernetes node: remove it from a slot that has a probe'
+                  rule: '!has(self.probe) || !has(self.taintsToRemove) || size(self.taintsToRemove) == 0'
+                - fieldPath: '.killIfCommands'
+                  message: 'killIfCommands needs a Kubernetes node: remove it from a slot that has a probe'
+                  rule: '!has(self.probe) || !has(self.killIfCommands) || size(self.killIfCommands) == 0'
+                - fieldPath: '.reclaimPodSpec'
+                  message: 'reclaimPodSpec needs a Kubernetes node: remove it from a slot that has a probe'
+                  rule: '!has(self.probe) || !has(self.reclaimPodSpec) || false'
+                - fieldPath: '.allowControlPlane'
+                  message: 'allowControlPlane needs a Kubernetes node: remove it from a slot that has a probe'
+                  rule: '!has(self.probe) || !has(self.allowControlPlane) || !self.allowControlPlane'
             status:
               default:
                 observedGeneration: -1
-              description: 'Observed state of a slot. It is never used to choose an operation. A test lists the readers of `lastClaim`.'
+              description: 'Observed state of a slot. Only `probe` chooses an operation. A test lists the readers of `lastClaim`.'
               properties:
                 activationsLast24H:
                   description: 'Number of boots in the last 24 hours.'
@@ -6793,7 +6992,7 @@ spec:
                     - reclaimed
                   type: string
                 powerState:
-                  description: '`on` if the node''s Ready condition is True, otherwise `off`. The Observed condition has details.'
+                  description: '`on` if the node is Ready or the probe succeeds, otherwise `off`. The Observed condition has details.'
                   enum:
                     - 'on'
                     - 'off'
@@ -6809,6 +7008,33 @@ spec:
                     - draining
                     - reclaimed
                   type: string
+                probe:
+                  description: 'The latest result of `spec.probe`.'
+                  properties:
+                    address:
+                      description: 'The IP address at which the machine last responded.'
+                      maxLength: 64
+                      type: string
+                    message:
+                      description: 'Why a probe fails. It contains nothing from a response except the HTTP status.'
+                      maxLength: 1024
+                      type: string
+                    since:
+                      description: 'When the machine began or ceased to respond.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    state:
+                      description: 'The result.'
+                      enum:
+                        - Ready
+                        - NotReady
+                        - NoResponse
+                        - NotAllowed
+                      type: string
+                  required:
+                    - state
+                  type: object
                 recentActivations:
                   description: 'Times of up to 512 boots in the last 24 hours.'
                   items:

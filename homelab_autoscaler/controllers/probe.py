@@ -1,0 +1,132 @@
+"""The probe controller: polls each standalone machine, and stores changes in its slot's `status.probe`.
+
+A reconcile only starts an attempt or takes its result, so a machine that drops all packets delays no other. See
+docs/design/standalone-machines.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_api.v2alpha1.probe import Probe, ProbeState, ProbeStatus
+from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.mappers import EventMappers
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from concurrent.futures import Future
+
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+
+FAILURE_THRESHOLD: Final = 5
+"""A probe that succeeded must fail this often in a row before the status changes."""
+# Multiples of the setting `machine_poll`, which applies while a change is expected.
+_WHILE_ON: Final = 10
+_WHILE_OFF: Final = 60
+_NO_PROBER: Final = ProbeStatus(
+    state=ProbeState.NOT_ALLOWED, message="no address may be probed. Set the Helm value probes.allowed"
+)
+
+
+@dataclass(slots=True)
+class _Poll:
+    """The polling of one slot with one probe. `started_at` is the monotonic time of the last attempt."""
+
+    slot_uid: str
+    probe: Probe
+    attempt: Future[ProbeStatus] | None = None
+    started_at: float = float("-inf")
+    failures: int = 0
+    status: ProbeStatus | None = None
+
+
+class ProbeReconciler:
+    """Reconciles the slots that have or had `spec.probe`."""
+
+    enqueue: Callable[[Request], None]
+
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
+        self._polls: dict[Request, _Poll] = {}
+
+    def reconcile(self, request: Request) -> Result:
+        """Store the result of the last attempt, and start the next one when it is due."""
+        deps, key = self._deps, (request.namespace, request.name)
+        slot, poll = deps.cached.slots.get(request.name, request.namespace), self._polls.get(request)
+        if slot is None or slot.spec.probe is None or slot.spec.unsupported_reason:
+            self._polls.pop(request, None)
+            deps.probed_slots.pop(key, None)
+            if slot is not None and slot.status.probe and not slot.spec.unsupported_reason:
+                deps.client.patch_status(slot, {"probe": None})
+            return Result()
+        if poll is None or (poll.slot_uid, poll.probe) != (slot.uid, slot.spec.probe):
+            poll = self._polls[request] = _Poll(slot.uid, slot.spec.probe)
+        if deps.options.prober is None:
+            self._take_result(slot, poll, _NO_PROBER)
+        elif poll.attempt is not None and poll.attempt.done():
+            attempt, poll.attempt = poll.attempt, None
+            self._take_result(slot, poll, attempt.result())
+        result = self._start_if_due(request, slot, poll)
+        if poll.status is not None:
+            deps.probed_slots[key] = (poll.probe, poll.status)
+            if poll.status != slot.status.probe:
+                patch = {"probe": poll.status.to_replacement_patch()}
+                deps.client.patch_status(slot, patch, resource_version=slot.metadata.resource_version)
+        return result
+
+    def _take_result(self, slot: Node, poll: _Poll, result: ProbeStatus) -> None:
+        old, now = poll.status or slot.status.probe, self._deps.clock.now().replace(microsecond=0)
+        is_worse = old is not None and old.state.is_up and result.state not in {old.state, ProbeState.READY}
+        poll.failures = poll.failures + 1 if is_worse and result.state is not ProbeState.NOT_ALLOWED else 0
+        if 0 < poll.failures < FAILURE_THRESHOLD:
+            return
+        since = old.since if old and old.state.is_up == result.state.is_up else None
+        # The error of a machine that is off can alternate, for example between a timeout and "no route to host".
+        keeps_message = poll.status is not None and poll.status.state is result.state and not self._is_starting(slot)
+        poll.failures = 0
+        poll.status = ProbeStatus(
+            state=result.state,
+            message=old.message if old and keeps_message else result.message,
+            address=result.address or (old.address if old else ""),
+            since=min(since or now, now),
+        )
+
+    def _start_if_due(self, request: Request, slot: Node, poll: _Poll) -> Result:
+        prober, now = self._deps.options.prober, self._deps.clock.monotonic()
+        if prober is None or poll.attempt is not None:
+            return Result()
+        due_at = poll.started_at + self._interval(slot, poll)
+        if now < due_at:
+            return Result(requeue_after=due_at - now)
+        poll.started_at, poll.attempt = now, prober(poll.probe)
+        poll.attempt.add_done_callback(lambda _: self.enqueue(request))
+        return Result()
+
+    def _interval(self, slot: Node, poll: _Poll) -> float:
+        shortest = self._deps.settings.machine_poll
+        if poll.status is None or poll.failures or self._is_starting(slot):
+            return shortest
+        may_be_on = poll.status.state.is_up or any(claim.holds_machine for claim in self._claims(slot))
+        return shortest * (_WHILE_ON if may_be_on else _WHILE_OFF)
+
+    def _is_starting(self, slot: Node) -> bool:
+        return any(claim.is_starting_up for claim in self._claims(slot))
+
+    def _claims(self, slot: Node) -> list[NodeClaim]:
+        return self._deps.cached.claims.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the probe controller."""
+    reconciler, namespace = ProbeReconciler(deps), deps.options.namespace
+    reconciler.enqueue = (
+        ControllerBuilder(manager, "probe")
+        .for_(Node, namespace=namespace)
+        .watches(NodeClaim, EventMappers(deps.cached).slot_of_claim, namespace=namespace, in_informer_thread=True)
+        .complete(deps.denial_reporter.wrap(reconciler, "probe", slot_denial_key))
+        .enqueue
+    )

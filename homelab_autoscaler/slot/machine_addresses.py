@@ -1,0 +1,38 @@
+"""The names and addresses of a standalone machine."""
+
+from __future__ import annotations
+
+from ipaddress import ip_address
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Node
+
+
+def canonical_host(host: str) -> str:
+    """Return a host name or IP address in a form that can be compared."""
+    try:
+        return str(ip_address(host.strip("[]")))
+    except ValueError:
+        return host.lower().rstrip(".")
+
+
+def hosts_of(slot: Node) -> set[str]:
+    """Return the probe's host, its aliases and the address that last responded. Empty for a slot without a probe."""
+    probe, status = slot.spec.probe, slot.status.probe
+    if probe is None or probe.target is None:
+        return set()
+    hosts = (probe.target.host, *probe.aliases, status.address if status else "")
+    return {canonical_host(host) for host in hosts if host}
+
+
+def find_node_at_address(slot: Node, nodes: Iterable[CoreNode]) -> CoreNode | None:
+    """Return a Node that has one of `hosts_of(slot)` as its name or address, or None."""
+    hosts = hosts_of(slot)
+    for node in nodes:
+        if node.name in hosts or any(canonical_host(entry.address) in hosts for entry in node.status.addresses):
+            return node
+    return None

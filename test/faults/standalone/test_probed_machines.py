@@ -1,0 +1,282 @@
+"""A machine that is not a node is observed with a probe. A failed probe never causes a power-off."""
+
+from concurrent.futures import Future
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.drivers import power_request_of
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
+from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
+
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Call, Node, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = [pytest.mark.faults, pytest.mark.slow]
+
+TARGET = {"host": "m.lan", "port": 22}
+WITH_READINESS = {"probe": {"tcpSocket": TARGET, "readiness": {"httpGet": TARGET}}}
+NO_CHECK = {"activityCheck": None}
+NO_SHUTDOWN = {"activityCheck": None, "shutdownPodSpec": None}
+
+
+@pytest.fixture
+def cluster():
+    with VirtualCluster() as cluster:
+        cluster.start()
+        yield cluster
+
+
+def claim_for(cluster, minutes):
+    return cluster.create_claim(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(minutes=minutes))
+
+
+def wait_for_status(cluster, status, within=900):
+    cluster.until(status, lambda: cluster.slot().status.display_status == status, within)
+
+
+def test_claim_powers_machine_on_and_off_without_touching_pending_pods(cluster):
+    cluster.add_standalone_machine()
+    cluster.create_pod("pending", node="")
+    for _ in range(2):
+        claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+        assert (cluster.power(), cluster.slot().status.phase) == ("up", "ready")
+        cluster.delete_claim(claim, "Unclaimed")
+        wait_for_status(cluster, "Off")
+    assert cluster.commands() == ["on", "off"] * 2
+    assert not cluster.claims()
+    assert "pending" in {pod.name for pod in cluster.pods()}
+    assert not [event for event in cluster.reported if "node " in event.message or "kubelet" in event.message]
+
+
+def test_schedule_powers_machine_on_and_off(cluster):
+    cluster.add_standalone_machine()
+    cluster.apply_schedule()
+    wait_for_status(cluster, "Ready")
+    wait_for_status(cluster, "Off", within=1200)
+    assert cluster.commands() == ["on", "off"]
+
+
+def test_idle_slots_cause_no_writes_even_after_restart(cluster):
+    cluster.add_standalone_machine()
+    cluster.add_standalone_machine("off")
+    cluster.apply_schedule()
+    cluster.advance_to("09:08")
+    cluster.restart()
+    cluster.prober.attempts.clear()
+    versions = [obj.metadata.resource_version for obj in (cluster.slot(), cluster.slot("off"), *cluster.claims())]
+    cluster.run(300)
+    assert versions == [
+        obj.metadata.resource_version for obj in (cluster.slot(), cluster.slot("off"), *cluster.claims())
+    ]
+    assert cluster.prober.attempts.count("off") <= 6
+
+
+def test_stored_result_is_not_trusted_after_restart(cluster):
+    cluster.add_standalone_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.kill_operator()
+    cluster.delete_claim(claim)
+    cluster.assembly = replace(cluster.assembly, prober=lambda _: Future())
+    cluster.start()
+    cluster.run(60)
+    assert (cluster.commands(), cluster.phase(claim)) == (["on"], "ready")
+
+
+def test_machine_in_use_stays_on(cluster):
+    cluster.add_standalone_machine()
+    cluster.scripts.use["m"].program = "smbd"
+    claim_for(cluster, 3)
+    cluster.run(900)
+    assert cluster.commands() == ["on"]
+    cluster.scripts.use["m"].program = ""
+    wait_for_status(cluster, "Off")
+
+
+@pytest.mark.parametrize("fault", ["silent", "not_ready"])
+@pytest.mark.parametrize("minutes", [None, 120])
+def test_boot_timeout_causes_no_power_off(cluster, fault, minutes):
+    cluster.add_standalone_machine(slot=WITH_READINESS)
+    getattr(cluster.prober, fault).add("m")
+    claim = claim_for(cluster, minutes) if minutes else cluster.create_claim(call=Call.MANUAL)
+    cluster.run(1500)
+    assert cluster.reason(claim) == "ReadinessGateTimeout"
+    assert "off" not in cluster.commands()
+    assert "ProbeFailed" in {entry.reason for entry in cluster.slot().status.conditions}
+    getattr(cluster.prober, fault).clear()
+    wait_for_status(cluster, "Off" if minutes else "Ready")
+
+
+@pytest.mark.parametrize("minutes", [None, 120])
+def test_claimed_machine_outlasts_network_outage(cluster, minutes):
+    cluster.add_standalone_machine()
+    claim_for(cluster, minutes) if minutes else cluster.create_claim(call=Call.MANUAL)
+    wait_for_status(cluster, "Ready")
+    cluster.prober.silent.add("m")
+    cluster.run(1500)
+    cluster.prober.silent.clear()
+    cluster.run(900)
+    assert "off" not in cluster.commands()
+    assert cluster.slot().status.display_status == "Ready"
+
+
+def test_released_machine_is_powered_off_only_when_it_responds_again(cluster):
+    cluster.add_standalone_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.prober.silent.add("m")
+    cluster.run(30)
+    cluster.delete_claim(claim, "DeletedByHand")
+    cluster.run(300)
+    assert (cluster.commands(), cluster.phase(claim), cluster.slot().status.display_status) == (
+        ["on"],
+        "gone",
+        "Unknown",
+    )
+    cluster.prober.silent.clear()
+    wait_for_status(cluster, "Off")
+
+
+def test_few_failed_attempts_change_nothing(cluster):
+    cluster.add_standalone_machine()
+    cluster.claim_and_wait_until_ready()
+    cluster.run(5)
+    before = cluster.slot().status.probe
+    cluster.prober.silent.add("m")
+    cluster.prober.attempts.clear()
+    cluster.until("three failures", lambda: len(cluster.prober.attempts) == 3)
+    cluster.prober.silent.clear()
+    cluster.run(20)
+    assert cluster.slot().status.probe == before
+
+
+@pytest.mark.parametrize(("pool", "minutes"), [({}, 10), ({"manualPowerOn": {"keepFor": "20m"}}, 20)])
+def test_person_has_time_to_use_machine_after_pressing_its_button(cluster, pool, minutes):
+    cluster.apply_group(**pool)
+    cluster.add_standalone_machine()
+    claim_for(cluster, 2)
+    cluster.run(600)
+    cluster.press_power_button()
+    cluster.run(minutes * 60)
+    assert cluster.power() == "up"
+    wait_for_status(cluster, "Off", within=300)
+
+
+@pytest.mark.parametrize("slot", [NO_CHECK, NO_SHUTDOWN])
+def test_machine_without_check_or_shutdown_stays_on_and_blocks_no_deletion(cluster, slot):
+    cluster.add_standalone_machine(slot=slot)
+    claim_for(cluster, 2)
+    cluster.run(900)
+    assert (cluster.claims(), cluster.condition(cluster.slot(), "Waiting").reason) == ([], "LeftOn")
+    assert cluster.condition(cluster.slot(), "Ready")
+    claim_for(cluster, 60)
+    wait_for_status(cluster, "Ready", within=5)
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.until("slot gone", lambda: cluster.slot() is None, within=60)
+    assert cluster.commands() == ["on"]
+
+
+def test_user_powers_off_machine_without_check(cluster):
+    cluster.add_standalone_machine(slot=NO_CHECK)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+    wait_for_status(cluster, "Off")
+
+
+@pytest.mark.parametrize(("slot", "commands"), [(NO_CHECK, ["on", "off", "on"]), (NO_SHUTDOWN, ["on"])])
+def test_claim_is_shed_and_restored_in_power_cut(cluster, slot, commands):
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.add_standalone_machine(slot=slot)
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.ups.report(LOW_BATTERY)
+    cluster.run(200)
+    cluster.ups.report(MAINS)
+    wait_for_status(cluster, "Ready")
+    assert cluster.commands() == commands
+
+
+def test_startup_waits_for_slow_shutdown(cluster):
+    cluster.add_standalone_machine(stop_seconds=100)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    wait_for_status(cluster, "Off")
+    assert cluster.power() == "stopping"
+    cluster.claim_and_wait_until_ready()
+    assert cluster.commands() == ["on", "off", "on"]
+
+
+def test_magic_packets_end_when_the_probe_succeeds():
+    with VirtualCluster() as cluster, network_card(cluster, "m") as card:
+        card.drops_probes, cluster.prober.addresses["m"] = True, "127.0.0.9"
+        cluster.start()
+        cluster.add_standalone_machine(slot=wake_on_lan_slot_spec())
+        cluster.delete_claim(cluster.claim_and_wait_until_ready())
+        cluster.run(200)
+        claim = cluster.create_claim()
+        cluster.until("up", lambda: cluster.power() == "up")
+        wait_for_status(cluster, "Ready", within=3)
+        assert not cluster.condition(cluster.refetch(claim), "JobLost")
+
+
+def test_relay_is_cycled_only_after_the_operators_own_shutdown(cluster):
+    plug = {"kind": "tasmota", "address": "http://plug.lan", "idleBelowWatts": 5}
+    cluster.add_standalone_machine(slot={"startupPodSpec": None, "power": {"startup": {"plug": plug}}})
+    cluster.set_power_script("on", "m")
+
+    def keeps_relay_on():
+        claim = cluster.create_claim()
+        cluster.until("booting", lambda: cluster.phase(claim) == "booting")
+        job = cluster.raw("batch", "jobs", cluster.refetch(claim).status.job_name)
+        cluster.run(100)
+        cluster.delete_claim(claim)
+        cluster.run(400)
+        return power_request_of(job["spec"]["template"]).keep_relay_on
+
+    assert keeps_relay_on()
+    cluster.prober.silent.add("m")
+    assert not keeps_relay_on()
+    assert keeps_relay_on()
+
+
+def test_address_of_a_node_blocks_power_off(cluster):
+    cluster.prober.addresses["m"] = "192.0.2.7"
+    cluster.add_standalone_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    node = cluster.client.create_json(CoreNode, {"metadata": {"name": "late"}}, None)
+    cluster.client.patch_status(node, {"addresses": [{"type": "InternalIP", "address": "192.0.2.7"}]})
+    cluster.delete_claim(claim)
+    cluster.run(60)
+    assert cluster.commands() == ["on"]
+    assert "node late" in cluster.condition(cluster.slot(), "Protected").message
+    cluster.client.delete(CoreNode, "late", None)
+    wait_for_status(cluster, "Off")
+
+
+def test_machine_that_may_not_be_probed_is_not_started(cluster):
+    cluster.assembly = replace(cluster.assembly, prober=None)
+    cluster.restart()
+    cluster.add_standalone_machine()
+    claim = cluster.create_claim()
+    cluster.run(10)
+    assert (cluster.commands(), cluster.reason(claim)) == ([], "InvalidSlot")
+    assert "probes.allowed" in cluster.condition(cluster.slot(), "InvalidSlot").message
+
+
+def test_reclaim_blocks_power_off_and_deletes_no_pod(cluster):
+    cluster.add_standalone_machine()
+    cluster.create_pod("pending", node="")
+    cluster.claim_and_wait_until_ready()
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    cluster.run(900)
+    assert (cluster.commands(), cluster.get(NodeReclaim, "m").status.phase) == (["on"], "Held")
+    assert "pending" in {pod.name for pod in cluster.pods()}
+    cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    wait_for_status(cluster, "Off")
+
+
+def test_slot_becomes_a_node(cluster):
+    cluster.add_standalone_machine()
+    cluster.run(5)
+    cluster.set_behaviour("m", join_refused=False)
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"probe": None, "kubernetesNodeName": "node-m"}}))
+    cluster.claim_and_wait_until_ready()
+    assert cluster.slot().status.probe is None

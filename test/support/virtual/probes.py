@@ -1,0 +1,36 @@
+"""Replaces the network of standalone machines' probes on virtual time."""
+
+from concurrent.futures import Future
+
+from homelab_api.v2alpha1.probe import ProbeState, ProbeStatus
+
+
+class FakeProber:
+    """Answers a probe of the host `<name>.lan` from the simulated machine with that name.
+
+    Attributes:
+        silent: The machines whose probes fail even while they are up.
+        not_ready: The machines whose readiness probe fails.
+        addresses: The IP address of each machine that has one. It can be probed too.
+        attempts: The machine of each attempt so far.
+    """
+
+    def __init__(self, room):
+        self._room = room
+        self.silent, self.not_ready, self.addresses, self.attempts = set(), set(), {}, []
+
+    def __call__(self, probe):
+        attempt = Future()
+        attempt.set_result(self._result(probe))
+        return attempt
+
+    def _result(self, probe):
+        host = probe.target.host
+        name = next((name for name, address in self.addresses.items() if address == host), host.removesuffix(".lan"))
+        self.attempts.append(name)
+        if name in self.silent or not any(entry.name == name and entry.power == "up" for entry in self._room.fleet):
+            return ProbeStatus(state=ProbeState.NO_RESPONSE, message=f"{host}:{probe.target.port}: no response")
+        address = self.addresses.get(name, "")
+        if probe.readiness and name in self.not_ready:
+            return ProbeStatus(state=ProbeState.NOT_READY, message=f"{host}: HTTP status 503", address=address)
+        return ProbeStatus(state=ProbeState.READY, address=address)
