@@ -212,6 +212,10 @@ prometheusSchedules:
   # Servers that PrometheusSpotSchedules may query, by name. Each has a `url`, and optionally the `secretName` of a Secret in the operator's namespace with `ca.crt`, and `token` or `username` and `password`.
   servers: {}
 
+probes:
+  # IP addresses, CIDRs and host names that slots may use in `spec.probe`, for example `192.168.1.0/24`. A name that is not listed must resolve to a listed address.
+  allowed: []
+
 ups:
   # NUT servers that pools may use in `spec.ups`. Each has an `address`, such as `ups.lan:3493`, and optionally the `secretName` of a Secret in the operator's namespace with `username` and `password`.
   servers: []

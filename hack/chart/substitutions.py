@@ -111,6 +111,7 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
             f"if ne (int .Values.wakeOnDemand.priorityCutoff) {DEFAULT_PRIORITY_CUTOFF}",
             "--wake-priority-cutoff={{ int .Values.wakeOnDemand.priorityCutoff }}",
         ),
+        f"{_CONTAINER} args +probes": InAction("range .Values.probes.allowed", "--allowed-probe={{ . }}"),
         f"{_CONTAINER} args +ups": InAction(
             _EACH_UPS, "--ups-server={{ $server.address }}{{ with $server.secretName }}=" + _UPS_DIR + "{{ end }}"
         ),

@@ -286,6 +286,13 @@ VALUES = (
         },
     ),
     ChartValue(
+        "probes.allowed",
+        [],
+        "IP addresses, CIDRs and host names that slots may use in `spec.probe`, for example `192.168.1.0/24`. A name "
+        "that is not listed must resolve to a listed address.",
+        {"items": {"type": "string", "pattern": "^([-.a-zA-Z0-9_]+|[0-9.]+/[0-9]+|([0-9a-fA-F]*:){2}[0-9a-fA-F:/]*)$"}},
+    ),
+    ChartValue(
         "ups.servers",
         [],
         "NUT servers that pools may use in `spec.ups`. Each has an `address`, such as `ups.lan:3493`, and optionally "

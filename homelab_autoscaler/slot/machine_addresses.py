@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_address
+import socket
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -12,12 +13,18 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
 
 
+def parse_ip(host: str) -> IPv4Address | IPv6Address | None:
+    """Return the IP address that a connection to `host` uses, or None for a name. "10.21" is short for 10.0.0.21."""
+    try:
+        address = ip_address(host.strip("[]") if ":" in host or " " in host else socket.inet_aton(host))
+    except (ValueError, OSError):
+        return None
+    return (address.ipv4_mapped or address) if isinstance(address, IPv6Address) else address
+
+
 def canonical_host(host: str) -> str:
     """Return a host name or IP address in a form that can be compared."""
-    try:
-        return str(ip_address(host.strip("[]")))
-    except ValueError:
-        return host.lower().rstrip(".")
+    return str(parse_ip(host) or host.lower().rstrip("."))
 
 
 def hosts_of(slot: Node) -> set[str]:

@@ -7,9 +7,7 @@ from __future__ import annotations
 
 import re
 import socket
-import threading
 import time
-from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass
 from http.client import RemoteDisconnected
@@ -19,6 +17,7 @@ from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1.ups import NUT_NAME_PATTERN
 from homelab_autoscaler.power.replies import ReplyTooLargeError, describe_error
 from homelab_autoscaler.ups.reading import FailureReason, ReadFailure, Reading
+from homelab_autoscaler.util.sockets import resolve, seconds_until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -202,21 +201,11 @@ def login_requests(directory: Path) -> list[str]:
 
 
 def _connect(host: str, port: int, deadline: float) -> socket.socket:
-    addresses: Future[list[str]] = Future()
-
-    def resolve() -> None:
-        try:
-            addresses.set_result([str(info[4][0]) for info in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)])
-        except (OSError, UnicodeError) as error:
-            addresses.set_exception(error)
-
-    # A name lookup has no timeout, and the DNS server may have lost power.
-    threading.Thread(target=resolve, name="ups-lookup", daemon=True).start()
-    *others, last = addresses.result(_seconds_until(deadline))
+    *others, last = resolve(host, seconds_until(deadline))
     for address in others:
         with suppress(OSError):
-            return socket.create_connection((address, port), _seconds_until(deadline) / 2)
-    return socket.create_connection((last, port), _seconds_until(deadline))
+            return socket.create_connection((address, port), seconds_until(deadline) / 2)
+    return socket.create_connection((last, port), seconds_until(deadline))
 
 
 def _exchange(connection: socket.socket, request: str, deadline: float) -> str:
@@ -225,15 +214,8 @@ def _exchange(connection: socket.socket, request: str, deadline: float) -> str:
     while b"\n" not in reply:
         if len(reply) >= _MAX_LINE_BYTES:
             raise ReplyTooLargeError
-        connection.settimeout(_seconds_until(deadline))
+        connection.settimeout(seconds_until(deadline))
         if not (data := connection.recv(_MAX_LINE_BYTES - len(reply))):
             raise RemoteDisconnected("the server closed the connection")
         reply += data
     return reply.decode("ascii", "replace").strip()
-
-
-def _seconds_until(deadline: float) -> float:
-    seconds = deadline - time.monotonic()
-    if seconds <= 0:
-        raise TimeoutError
-    return seconds

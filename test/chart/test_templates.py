@@ -304,6 +304,7 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         ("clusterAutoscaler.enabled=true,nameOverride=cluster-autoscaler", "nameOverride cannot be"),
         (f"clusterAutoscaler.enabled=true,fullnameOverride={AUTOSCALER}", "fullnameOverride cannot be"),
         ("ups.servers[0].address=http://ups.lan", "ups/servers/0/address"),
+        ("probes.allowed={nas.lan:22}", "probes/allowed/0"),
         ("webUI.forwardAuth.enabled=true", "Set webUI.enabled=true"),
         ("webUI.plaintext=true", "Set webUI.enabled=true"),
         ("webUI.enabled=true,webUI.ingress.enabled=true", "webUI.ingress.host is empty"),
@@ -334,6 +335,13 @@ def test_hardened_values_select_the_bundled_autoscaler(helm):
     assert source["podSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
     assert "namespaceSelector" not in source
     assert pod["spec"]["nodeSelector"] == values["nodeSelector"]
+
+
+def test_allowed_probes_become_flags(render):
+    entries = ["nas.lan", "192.168.1.5", "192.168.2.0/24", "fd00::/64", "::1"]
+    rendered = objects(*render(f"probes.allowed={{{','.join(entries)}}}"))
+    (container,) = rendered["Deployment", OPERATOR_NAMESPACE, MANAGER]["spec"]["template"]["spec"]["containers"]
+    assert [flag.split("=")[1] for flag in container["args"] if flag.startswith("--allowed-probe=")] == entries
 
 
 def test_ups_servers_become_flags_and_their_secrets_are_mounted(render):

@@ -20,7 +20,7 @@ from homelab_autoscaler.cli.manager.prometheus import parse_prometheus_servers
 from homelab_autoscaler.cli.manager.run import ElectionFlags, ManagerFlags, PortFlags, run_operator
 from homelab_autoscaler.cli.manager.ups import parse_ups_servers
 from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP, WebFlags, parse_proxy_flags
-from homelab_autoscaler.cli.manager.webhook import WebhookFlags
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags, parse_allowed_probes
 from homelab_autoscaler.cli.settings_flags import with_settings_flags
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
 from homelab_autoscaler.notifications.notification import NotificationFormat
@@ -103,6 +103,14 @@ def manager(
     allowed_node: Annotated[
         list[str] | None,
         _advanced("GLOB", "Nodes that may be managed. Repeatable. Helm value: `nodes.allowed`.", show_default="all"),
+    ] = None,
+    allowed_probe: Annotated[
+        list[str] | None,
+        _advanced(
+            "HOST",
+            "An IP address, CIDR or host name that slots may probe. Repeatable. Helm value: `probes.allowed`.",
+            show_default="none",
+        ),
     ] = None,
     allow_control_plane: Annotated[
         bool,
@@ -305,6 +313,7 @@ def manager(
                 secrets=tuple(allowed_secret or ()),
                 service_accounts=tuple(allowed_service_account or ()),
                 nodes=tuple(allowed_node or ()),
+                probes=parse_allowed_probes(allowed_probe or ()),
                 wake_on_lan=wake_on_lan,
             ),
             job_service_account=job_service_account,

@@ -37,6 +37,7 @@ from homelab_autoscaler.runtime import (
 )
 from homelab_autoscaler.runtime.client.config import SOURCE_SERVICE_ACCOUNT
 from homelab_autoscaler.runtime.manager.process import stop_on_signals
+from homelab_autoscaler.slot.prober import NetworkProber
 from homelab_autoscaler.ups.poller import NutPoller
 
 if TYPE_CHECKING:
@@ -208,6 +209,7 @@ def _build_manager(
         workers=flags.workers,
         cluster_api=flags.cluster_api,
         prometheus_servers=flags.prometheus_servers,
+        prober=NetworkProber(flags.webhook.probes),
         ups_reader=ups_poller,
         workload_clusters=flags.workload_clusters,
         startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,

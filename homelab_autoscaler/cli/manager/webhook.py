@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,10 +20,13 @@ from homelab_autoscaler.runtime.webhook import (
     MountedCertificates,
     WebhookServer,
 )
+from homelab_autoscaler.slot.allowed_probes import AllowedProbes
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME, build_handlers
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from homelab_autoscaler.runtime import Client, Manager
 
 log = structlog.get_logger("homelab_autoscaler.manager")
@@ -44,6 +47,7 @@ class WebhookFlags:
         secrets: The same for Secrets.
         service_accounts: The same for ServiceAccounts.
         nodes: Glob patterns of the nodes that slots may name. Empty allows all.
+        probes: The hosts that slots may probe.
         wake_on_lan: Whether Jobs may use the host network, which Wake-on-LAN requires.
     """
 
@@ -57,6 +61,7 @@ class WebhookFlags:
     secrets: tuple[str, ...] = ()
     service_accounts: tuple[str, ...] = ()
     nodes: tuple[str, ...] = ()
+    probes: AllowedProbes = field(default_factory=AllowedProbes)
     wake_on_lan: bool = False
 
     def pod_policy(self, own_account: str | None, grpc_service: str) -> PodPolicy:
@@ -89,6 +94,21 @@ _NOTIFY_SECRET = "homelab-autoscaler-notify"  # noqa: S105 - the name of a Secre
 """The Secret that the operator mounts for sending notifications."""
 PROVIDER_SECRET_SUFFIXES = ("ca", "server", "client")
 """Name suffixes of the Secrets that hold the gRPC provider's certificates."""
+
+
+def parse_allowed_probes(flags: Sequence[str]) -> AllowedProbes:
+    """Return the hosts from the values of `--allowed-probe`.
+
+    Raises:
+        UsageError: A value is invalid.
+    """
+    try:
+        return AllowedProbes.parse(flags)
+    except ValueError as error:
+        raise UsageError(
+            f"--allowed-probe (Helm value probes.allowed): {error}. Use an IP address, a CIDR such as 192.168.1.0/24 "
+            "or a host name, without port or wildcard"
+        ) from error
 
 
 def fetch_own_service_account(client: Client) -> str | None:

@@ -130,6 +130,9 @@ spec:
             {{- if ne (int .Values.wakeOnDemand.priorityCutoff) -10 }}
             - '--wake-priority-cutoff={{ int .Values.wakeOnDemand.priorityCutoff }}'
             {{- end }}
+            {{- range .Values.probes.allowed }}
+            - '--allowed-probe={{ . }}'
+            {{- end }}
             {{- range $index, $server := .Values.ups.servers }}
             - '--ups-server={{ $server.address }}{{ with $server.secretName }}=/etc/ups-servers/{{ $index }}/{{ . }}{{ end }}'
             {{- end }}

@@ -1,0 +1,154 @@
+"""Probes standalone machines over the network. See docs/design/standalone-machines.md.
+
+Responses are untrusted, so no message contains any part of one except the HTTP status.
+"""
+
+from __future__ import annotations
+
+import re
+import socket
+import ssl
+import threading
+import time
+from concurrent.futures import Future
+from contextlib import suppress
+from functools import cache
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api.v2alpha1.probe import HttpGet, Probe, ProbeHandler, ProbeState, ProbeStatus, TcpSocket
+from homelab_autoscaler.power.replies import describe_error
+from homelab_autoscaler.slot.allowed_probes import NOT_ALLOWED
+from homelab_autoscaler.slot.machine_addresses import parse_ip
+from homelab_autoscaler.util.sockets import resolve, seconds_until
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.slot.allowed_probes import AllowedProbes
+
+log = structlog.get_logger(__name__)
+
+_MAX_ADDRESSES: Final = 8
+_MAX_RESPONSE_BYTES: Final = 4096
+_FINAL_STATUS: Final = re.compile(rb"(?:HTTP/1\.1 1.*?\n\r?\n)?HTTP/1\.[01] ([2-9]\d\d)\s", re.DOTALL)
+"""Skips informational responses, such as 103 Early Hints."""
+_INTERNAL_ERROR: Final = ProbeStatus(state=ProbeState.NO_RESPONSE, message="the probe failed. See the operator's log")
+
+
+class _ProbeError(Exception):
+    def __init__(self, target: TcpSocket, cause: str, state: ProbeState = ProbeState.NO_RESPONSE) -> None:
+        super().__init__(f"{_host_and_port(target)}: {cause}")
+        self.state = state
+
+
+class NetworkProber:
+    """Runs each attempt in its own thread, so that no machine or name lookup delays another machine.
+
+    Args:
+        allowed: The hosts that may be probed.
+        lookup_timeout: The seconds that a name lookup may take. They do not count towards a probe's timeout, because a
+            pod tries several search domains, and each lost query takes 5 seconds.
+    """
+
+    def __init__(self, allowed: AllowedProbes, lookup_timeout: float = 20) -> None:
+        self._allowed = allowed
+        self._lookup_timeout = lookup_timeout
+
+    def __call__(self, probe: Probe) -> Future[ProbeStatus]:
+        """Start an attempt. The future always gets a result."""
+        attempt: Future[ProbeStatus] = Future()
+        try:
+            threading.Thread(target=lambda: attempt.set_result(self._run(probe)), name="probe", daemon=True).start()
+        except RuntimeError:
+            log.exception("cannot start a probe")
+            attempt.set_result(_INTERNAL_ERROR)
+        return attempt
+
+    def _run(self, probe: Probe) -> ProbeStatus:
+        address, addresses_by_host = "", dict[str, list[str]]()
+        try:
+            self._check_allowed(probe)
+            address = self._probe(probe, addresses_by_host)
+            if probe.readiness:
+                self._probe(probe.readiness, addresses_by_host)
+        except _ProbeError as error:
+            state = ProbeState.NOT_READY if address and error.state is ProbeState.NO_RESPONSE else error.state
+            return ProbeStatus(state=state, message=str(error), address=address)
+        except Exception:  # Without a result, the last one would be trusted forever.
+            log.exception("cannot probe a machine")
+            return _INTERNAL_ERROR
+        return ProbeStatus(state=ProbeState.READY, address=address)
+
+    def _check_allowed(self, probe: Probe) -> None:
+        for handler in probe.handlers:
+            if handler.target and not self._allowed.allows(handler.target.host):
+                raise _ProbeError(handler.target, NOT_ALLOWED, ProbeState.NOT_ALLOWED)
+
+    def _probe(self, handler: ProbeHandler, addresses_by_host: dict[str, list[str]]) -> str:
+        """Return the first address of the host at which the probe succeeds, or raise the first error."""
+        target, first_failure = handler.target, ""
+        assert target is not None
+        if target.host not in addresses_by_host:
+            addresses_by_host[target.host] = self._allowed_addresses(target)
+        for address in addresses_by_host[target.host]:
+            if not (failure := _find_failure(target, address, handler.timeout_seconds)):
+                return address
+            first_failure = first_failure or failure
+        raise _ProbeError(target, first_failure)
+
+    def _allowed_addresses(self, target: TcpSocket) -> list[str]:
+        """Return IPv4 before IPv6, in a fixed order, so that a rotating DNS reply does not change the status."""
+        found: list[str] = []
+        with suppress(OSError, UnicodeError):
+            found = [target.host] if parse_ip(target.host) else resolve(target.host, self._lookup_timeout)
+        # A DNS filter returns 0.0.0.0, which would connect to the operator's own pod.
+        addresses = sorted({(ip.version, str(ip)) for ip in map(parse_ip, found) if ip and not ip.is_unspecified})
+        if not addresses:
+            raise _ProbeError(target, "the name cannot be resolved")
+        allowed = [address for _, address in addresses if self._allowed.allows(target.host, address)]
+        if not allowed:
+            raise _ProbeError(target, NOT_ALLOWED, ProbeState.NOT_ALLOWED)
+        return allowed[:_MAX_ADDRESSES]
+
+
+def _find_failure(target: TcpSocket, address: str, timeout: float) -> str:
+    """Return why the probe fails at one address, or "" if it succeeds."""
+    deadline = time.monotonic() + timeout
+    try:
+        with socket.create_connection((address, target.port), timeout) as connection:
+            if not isinstance(target, HttpGet):
+                return ""
+            if target.scheme == "HTTP":
+                return _find_http_failure(connection, target, deadline)
+            connection.settimeout(seconds_until(deadline))
+            with _tls_context().wrap_socket(connection, server_hostname=target.host) as encrypted:
+                return _find_http_failure(encrypted, target, deadline)
+    except OSError as error:
+        return describe_error(error)
+
+
+def _find_http_failure(connection: socket.socket, target: HttpGet, deadline: float) -> str:
+    """Read up to the status. `http.client` would read megabytes of headers, and has no overall deadline."""
+    connection.sendall(
+        f"GET {target.path} HTTP/1.1\r\nHost: {_host_and_port(target)}\r\nUser-Agent: homelab-autoscaler\r\n"
+        "Accept: */*\r\nConnection: close\r\n\r\n".encode()
+    )
+    response = b""
+    while not (status := _FINAL_STATUS.match(response)):
+        connection.settimeout(seconds_until(deadline))
+        if len(response) >= _MAX_RESPONSE_BYTES or not (data := connection.recv(_MAX_RESPONSE_BYTES)):
+            return "no HTTP response. Check the port and the scheme"
+        response += data
+    return "" if int(status[1]) < HTTPStatus.BAD_REQUEST else f"HTTP status {int(status[1])}"
+
+
+@cache
+def _tls_context() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return context
+
+
+def _host_and_port(target: TcpSocket) -> str:
+    return f"[{target.host}]:{target.port}" if ":" in target.host else f"{target.host}:{target.port}"
