@@ -13,6 +13,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.phase.observation import Observation, observe
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut, unclaimed_since_resume
@@ -45,6 +46,7 @@ class ObstacleKind(Enum):
     NEWER_SCHEMA = auto()
     """The slot cannot be parsed, for example because it uses a driver of a newer version of the operator."""
     EXHAUSTED = auto()
+    HOST_UNAVAILABLE = auto()
     CORDONED = auto()
     ON = auto()
     KUBELET_ALIVE = auto()
@@ -125,6 +127,8 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     if is_exhausted(slot.status.last_claim, now, settings):
         until = exhausted_until(slot.status.last_claim, settings)
         yield Obstacle(ObstacleKind.EXHAUSTED, "too many of its boots failed in a row", until)
+    if problem := reported_host_problem(slot):
+        yield Obstacle(ObstacleKind.HOST_UNAVAILABLE, problem)
     yield from _power_obstacles(inputs)
 
 

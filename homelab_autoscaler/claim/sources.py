@@ -133,6 +133,14 @@ MAINTENANCE: Final = ClaimSource(
     manager_only=True,
 )
 ROLLOUT: Final = replace(MAINTENANCE, call=Call.ROLLOUT, description="a rollout")
+DEPENDENCY: Final = ClaimSource(
+    call=Call.DEPENDENCY,
+    description="a machine that depends on it",
+    yields_to_users=True,
+    protects_from_scale_down=True,
+    kept_by_provider=True,
+    manager_only=True,
+)
 SCALE_DOWNS: Final = tuple(
     ClaimSource(call=call, description="Cluster Autoscaler", never_powers_on=True)
     for call in (Call.DELETE_NODES, Call.DECREASE_TARGET_SIZE)
@@ -150,6 +158,7 @@ SOURCES: Final = {
         WAKE_ON_DEMAND,
         MAINTENANCE,
         ROLLOUT,
+        DEPENDENCY,
         *SCALE_DOWNS,
     )
 }
@@ -185,7 +194,7 @@ def describe_requester(claim: NodeClaim) -> str:
     source, name = source_of(claim), claim.spec.requested_by
     if name and source is WAKE_ON_DEMAND:
         return sanitize_message(name)
-    if name and source is ROLLOUT:
+    if name and source in {ROLLOUT, DEPENDENCY}:
         return f"{source.description} ({sanitize_message(name)})"
     if name and name != AUTOSCALER.requested_by and source in {AUTOSCALER, MANUAL}:
         return f"{MANUAL.description} ({sanitize_message(name)})"

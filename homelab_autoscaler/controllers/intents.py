@@ -10,10 +10,11 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Group, Reason
-from homelab_autoscaler.claim.sources import MANUAL, ROLLOUT, SCHEDULE, source_of
+from homelab_autoscaler.claim.sources import DEPENDENCY, MANUAL, ROLLOUT, SCHEDULE, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.idle import demand_intent_from_status, has_time_to_recover
 from homelab_autoscaler.demand.rollout.intent import rollout_intent
+from homelab_autoscaler.lifecycle.hosts import dependency_intent, unavailable_host_intent
 from homelab_autoscaler.lifecycle.intent import Intent, IntentRow
 from homelab_autoscaler.lifecycle.slot_objects import is_on_demand_outside_windows
 from homelab_autoscaler.maintenance.plan import autoscaler_request, maintenance_intent
@@ -38,6 +39,8 @@ def intent_table(
     return (
         IntentRow(partial(schedule_intent, schedule_states), has_controller=True),
         IntentRow(orphaned_claim_intent),
+        IntentRow(unavailable_host_intent),
+        IntentRow(dependency_intent),
         IntentRow(partial(_autoscaler_successor, is_autoscaler_connected), has_controller=True),
         IntentRow(demand_intent, has_controller=True),
         IntentRow(partial(rollout_intent, planned_rollouts)),
@@ -64,8 +67,8 @@ def _has_user_request_ended(snapshot: SlotSnapshot) -> bool:
 def _is_offered_to_autoscaler(snapshot: SlotSnapshot) -> bool:
     """Return whether Cluster Autoscaler may take the machine over.
 
-    It may after a power cut, a rollout, a keep-off or a user's request, and while the machine is in use. After a
-    window, the schedule must allow it.
+    It may after a power cut, a rollout, a dependency, a keep-off or a user's request, and while the machine is in use.
+    After a window, the schedule must allow it.
     """
     claim = snapshot.owning_claim
     if snapshot.unclaimed_since_resume or (snapshot.activity.reports_use_or_failure and snapshot.takeover.allows()):
@@ -75,4 +78,4 @@ def _is_offered_to_autoscaler(snapshot: SlotSnapshot) -> bool:
     source = source_of(claim)
     is_after_window = source is SCHEDULE and is_on_demand_outside_windows(snapshot.schedules)
     is_after_user = _has_user_request_ended(snapshot) or end_reason(claim) is Reason.KEPT_OFF
-    return source is ROLLOUT or (claim.deleting and (is_after_window or is_after_user))
+    return source in {ROLLOUT, DEPENDENCY} or (claim.deleting and (is_after_window or is_after_user))

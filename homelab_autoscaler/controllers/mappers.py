@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api import names
 from homelab_api.v2alpha1 import GroupCondition
@@ -12,16 +12,21 @@ from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT, node_name_
 from homelab_autoscaler.lifecycle.startup.throttle import INDEX_CIRCUIT, circuit_of_slot
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.runtime.controller.predicate import any_of, changed
+from homelab_autoscaler.slot.depends_on import INDEX_HOST
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from homelab_api.core import CoreNode, Job
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
     from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
+
+T = TypeVar("T")
 
 freeze_or_power_cut_changed = changed(
     lambda group: group.metadata.annotations,
@@ -59,6 +64,21 @@ class EventMappers:
         others = [conflict.other for conflict in find_device_conflicts(slot, self._cached.slots_for_device)]
         others += self._cached.slots_for_node(slot.spec.kubernetes_node_name)
         return [Request(other.namespace, other.name) for other in others if other.uid != slot.uid]
+
+    def related_slots(self, slot: Node) -> list[Request]:
+        """Map a slot to its hosts and its dependents."""
+        dependents = self._cached.slots.by_index(INDEX_HOST, f"{slot.namespace}/{slot.name}")
+        return [Request(slot.namespace, name) for name in (*slot.spec.depends_on, *(obj.name for obj in dependents))]
+
+    def with_related(self, mapper: Callable[[T], list[Request]]) -> Callable[[T], list[Request]]:
+        """Wrap a mapper to slots, so that it also returns their hosts and dependents."""
+
+        def extended_mapper(obj: T) -> list[Request]:
+            requests = mapper(obj)
+            slots = filter(None, (self._cached.slots.get(entry.name, entry.namespace) for entry in requests))
+            return [*requests, *(related for slot in slots for related in self.related_slots(slot))]
+
+        return extended_mapper
 
     def slots_on_same_circuit(self, slot: Node) -> list[Request]:
         """Map a slot to the slots on its electrical circuit, which share one boot limit."""

@@ -59,6 +59,7 @@ from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.depends_on import INDEX_HOST, hosts_of_slot
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_index_keys
 
 if TYPE_CHECKING:
@@ -117,6 +118,7 @@ def _register_informers(manager: Manager, namespace: str | None, schedule_namesp
     slot_indexers = {
         INDEX_NODE_NAME: node_name_of_slot,
         INDEX_GROUP: group_of_slot,
+        INDEX_HOST: hosts_of_slot,
         INDEX_POWER_DEVICE: device_index_keys,
         INDEX_CIRCUIT: circuit_of_slot,
         INDEX_RECORDED_IDENTITY: recorded_identity_index_keys,

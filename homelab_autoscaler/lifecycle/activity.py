@@ -44,7 +44,12 @@ MAX_ANSWER_AGE: Final = timedelta(minutes=5)
 
 
 def find_wait(
-    slot: Node, now: datetime, max_age: timedelta = MAX_ANSWER_AGE, *, heartbeat_lost: bool = False
+    slot: Node,
+    now: datetime,
+    max_age: timedelta = MAX_ANSWER_AGE,
+    *,
+    heartbeat_lost: bool = False,
+    is_urgent: bool = False,
 ) -> Condition | None:
     """Return why the check keeps the machine on, or None. `CHECKING` means that a new answer is needed now."""
     if slot.spec.activity_check is None:
@@ -59,7 +64,7 @@ def find_wait(
     if record.answer is not Activity.IDLE and not is_hung_or_off:
         message = f"it may be in use, because its activity check failed: {record.message}"
         return new_condition(SlotCondition.WAITING, True, UNKNOWN, message)
-    if record.recently_used and _active_test(slot, now) is None:
+    if record.recently_used and not is_urgent and _active_test(slot, now) is None:
         return new_condition(SlotCondition.WAITING, True, IN_USE, _RECENTLY_USED)
     return None if now - record.answered_at <= max_age else CHECKING
 
@@ -68,7 +73,8 @@ def find_shutdown_wait(snapshot: SlotSnapshot, max_age: timedelta = MAX_ANSWER_A
     """Like `find_wait`, for a machine that no claim requests."""
     if snapshot.slot.spec.activity_check is None or snapshot.overrides_use:
         return None
-    return find_wait(snapshot.slot, snapshot.now, max_age, heartbeat_lost=bool(snapshot.heartbeat_lost))
+    is_down, is_urgent = bool(snapshot.heartbeat_lost), snapshot.is_shutdown_urgent
+    return find_wait(snapshot.slot, snapshot.now, max_age, heartbeat_lost=is_down, is_urgent=is_urgent)
 
 
 def find_job_wait(snapshot: SlotSnapshot, job: Job) -> Condition | None:
@@ -131,7 +137,7 @@ def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
     return replace(
         check,
         ignores_logins=_ignores_logins(snapshot.slot, snapshot.now),
-        allows_unreachable=bool(snapshot.heartbeat_lost) and not snapshot.activity.recently_used,
+        allows_unreachable=bool(snapshot.heartbeat_lost) and not (snapshot.activity.recently_used or snapshot.is_host),
     )
 
 

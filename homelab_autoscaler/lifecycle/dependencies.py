@@ -129,7 +129,11 @@ class Dependencies:
             cache, *reader_args, dry_run=options.dry_run, probed_slots=self.probed_slots
         )
         self.uncached_snapshots = UncachedSnapshotReader(
-            client, *reader_args, dry_run=options.dry_run, probed_slots=self.probed_slots
+            client,
+            *reader_args,
+            cached_slots=self.cached.slots,
+            dry_run=options.dry_run,
+            probed_slots=self.probed_slots,
         )
         self.operator = RunningOperatorState(self, options.namespace, schedules, intent_rows)
 

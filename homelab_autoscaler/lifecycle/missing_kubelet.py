@@ -2,7 +2,7 @@
 
 The owner may be working in another operating system, so such a machine gets no shutdown. Its claim ends, and the slot
 has the conditions PowerUnknown and NeedsHuman until the node is Ready again. See docs/design/powered-on.md.
-The same applies to a standalone machine whose probe fails.
+The same applies to a standalone machine whose probe fails, and to a host, whose guests may still be running.
 """
 
 from __future__ import annotations
@@ -27,12 +27,15 @@ MESSAGE: Final = (
     "the kubelet is not running. The machine may be suspended or running another operating system, so the operator "
     "does not power it off. If it is suspended, off or hung, start or restart it manually"
 )
+_HOST_MESSAGE: Final = (
+    "the kubelet is not running, but guests may be, so the operator does not power the machine off. Check the machine"
+)
 
 
 def describe(snapshot: SlotSnapshot) -> tuple[str, str]:
     """Return the reason and the message of the conditions."""
     if snapshot.slot.spec.probe is None:
-        return REASON, MESSAGE
+        return REASON, _HOST_MESSAGE if snapshot.is_host else MESSAGE
     fix = "If it is on, check spec.probe and the network"
     return PROBE_FAILED, f"{snapshot.unusable_reason}, so the operator does not power it off. {fix}"
 
@@ -74,20 +77,20 @@ def must_keep_relay_on(snapshot: SlotSnapshot) -> bool:
     """
     slot = snapshot.slot
     owner_may_have_suspended = snapshot.is_reclaimable and (_uses_relay(slot, PowerAction.OFF) or is_reported(slot))
-    may_be_on = owner_may_have_suspended or snapshot.activity.recently_used or _has_unexplained_probe_failure(snapshot)
+    may_be_on = owner_may_have_suspended or snapshot.activity.recently_used or _is_down_without_shutdown(snapshot)
     return may_be_on and _uses_relay(slot, PowerAction.ON)
 
 
-def _has_unexplained_probe_failure(snapshot: SlotSnapshot) -> bool:
-    """Return whether a probe fails, and not only because the operator has shut the machine down and left it off."""
+def _is_down_without_shutdown(snapshot: SlotSnapshot) -> bool:
+    """Return whether a standalone machine or a host is down, and not only because the operator has shut it down."""
     slot, sent_at, since = snapshot.slot, snapshot.shutdown_record.maybe_sent_at, snapshot.observation.since
-    if slot.spec.probe is None:
+    if slot.spec.probe is None and not snapshot.is_host:
         return False
-    if sent_at is None or since is None or is_reported(slot) or _uses_relay(slot, PowerAction.OFF):
+    if sent_at is None or is_reported(slot) or _uses_relay(slot, PowerAction.OFF):
         return True
     last = slot.status.last_claim
     was_started_since = last is not None and (last.requested_at or sent_at) > sent_at
-    return was_started_since or since > sent_at + timedelta(seconds=snapshot.power_off_wait)
+    return was_started_since or (since or sent_at) > sent_at + timedelta(seconds=snapshot.power_off_wait)
 
 
 def _uses_relay(slot: Node, action: PowerAction) -> bool:

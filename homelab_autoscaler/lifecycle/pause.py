@@ -3,7 +3,7 @@
 | Cause | The pause ends |
 |---|---|
 | A freeze or a dry run | with the freeze or dry run |
-| A power cut or an unreadable keep-off, unless the power-on command was sent | with its cause |
+| A power cut, an unreadable keep-off or a wait for a host, unless the power-on command was sent | with its cause |
 | A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_WAIT` |
 | The claim found its machine running, and the Node cannot accept pods | when the Node can accept pods |
 
@@ -92,7 +92,7 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     # The end of each cause that applies now. None is an unknown end.
     ends = [snapshot.freeze.until] if snapshot.freeze is not None else []
     is_boot_blocked = snapshot.power_cut is not None or unreadable_keep_off(snapshot.slot)
-    if is_boot_blocked and claim.is_starting_up and claim.status.power_requested_at is None:
+    if claim.is_starting_up and claim.status.power_requested_at is None and (is_boot_blocked or snapshot.awaited_host):
         ends.append(None)
     if wait is not None and found_machine_running(snapshot):
         ends.append(wait.reboot_until)

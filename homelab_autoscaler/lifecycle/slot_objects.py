@@ -16,6 +16,7 @@ from homelab_autoscaler.phase import find_owning_claim, superseded_claims
 from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe, observe_probe
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
 from homelab_autoscaler.slot.leftovers import describe_leftover
@@ -56,6 +57,7 @@ class SlotObjects:
         schedules: The ScheduledMachines that refer to the slot.
         dry_run: Whether the operator runs in dry-run mode.
         awaits_probe: `status.probe` is not the latest result of this process, for example after a restart.
+        dependent_names: The other slots that list this slot in `spec.dependsOn`.
     """
 
     slot: Node
@@ -71,6 +73,7 @@ class SlotObjects:
     schedules: tuple[ScheduledMachine, ...] = ()
     dry_run: bool = False
     awaits_probe: bool = False
+    dependent_names: tuple[str, ...] = ()
 
     # The slot, its claims and its pool
 
@@ -233,9 +236,19 @@ class SlotObjects:
         """The answers of the slot's activity check. It is empty if the slot has no check."""
         return ActivityRecord.read(self.slot if self.slot.spec.activity_check else None)
 
-    @cached_property
+    @property
+    def is_host(self) -> bool:
+        """Whether other slots depend on this one, or did until they were deleted."""
+        return bool(self.dependent_names) or HostRecord.annotation in self.slot.metadata.annotations
+
+    @property
     def overrides_use(self) -> bool:
-        """Whether `--force`, the kill switch or a power cut powers the machine off even while it is in use."""
+        """Whether the machine is powered off even while it is in use. A host never is."""
+        return self.is_shutdown_urgent and not self.is_host
+
+    @cached_property
+    def is_shutdown_urgent(self) -> bool:
+        """Whether `--force`, the kill switch or a power cut applies."""
         schedule = effective_schedule(self.schedules)
         is_shedding = self.power_cut is not None and self.power_cut.state is UpsState.SHEDDING
         return is_shedding or self.takeover.is_forced or (schedule is not None and schedule.spec.kill_switch)
@@ -288,7 +301,7 @@ class SlotObjects:
     @property
     def must_respond_for_shutdown(self) -> bool:
         """Whether the machine gets no power-off while it is down, because it may then be in use."""
-        return self.has_owner or self.slot.spec.probe is not None
+        return self.has_owner or self.is_host or self.slot.spec.probe is not None
 
     def was_ejected(self, reclaim: NodeReclaim) -> bool:
         """Return whether the slot records that the Node was emptied for this reclaim."""

@@ -13,7 +13,7 @@ Terms that are used below (docs/reference/glossary.md has more):
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -25,18 +25,62 @@ from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.slot_objects import SlotObjects
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims, matching_rule
 from homelab_autoscaler.phase.observation import Heartbeat
+from homelab_autoscaler.slot.depends_on import paths_to_hosts
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from homelab_api.core import Job
+    from homelab_api.v2alpha1 import Node
 
 
 @dataclass(frozen=True)
 class SlotSnapshot(SlotObjects):
     """A slot's objects, and what follows from them about its startups and shutdowns."""
+
+    read_related: Callable[[str], SlotSnapshot | None] | None = field(default=None, compare=False, repr=False)
+    """Reads another slot of the namespace by name, from the same source as this snapshot."""
+
+    # Hosts and dependents
+
+    def related(self, name: str) -> SlotSnapshot | None:
+        """Return the snapshot of a host or dependent, or None if it does not exist. It is read on first use."""
+        if name not in self._related:
+            self._related[name] = self.read_related(name) if self.read_related else None
+        return self._related[name]
+
+    def related_slot(self, name: str) -> Node | None:
+        """Like `related`, but return only the slot."""
+        return other.slot if (other := self.related(name)) else None
+
+    @cached_property
+    def _related(self) -> dict[str, SlotSnapshot | None]:
+        return {}
+
+    @cached_property
+    def dependents(self) -> list[SlotSnapshot]:
+        """The slots that depend on this one, except in a cycle, whose machines would keep each other on."""
+        hosts = paths_to_hosts(self.slot, self.related_slot) if self.dependent_names else {}
+        return [other for name in self.dependent_names if name not in hosts and (other := self.related(name))]
+
+    @cached_property
+    def awaited_host(self) -> str:
+        """The first name in `spec.dependsOn` that a startup has to wait for, or ""."""
+        hosts = ((name, self.related(name)) for name in self.slot.spec.depends_on)
+        return next((name for name, host in hosts if host is None or not host.accepts_dependents), "")
+
+    @property
+    def accepts_dependents(self) -> bool:
+        """Whether the machine is usable, and has a ready claim that is not about to end."""
+        claim = self.owning_claim
+        if self.slot.deleting or self.keep_off or self.power_cut or self.is_reclaimed or is_under_test(self.slot):
+            return False
+        return claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY and self.is_usable
 
     # Whether the machine still has to be shut down
 

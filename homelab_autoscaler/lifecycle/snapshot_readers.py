@@ -6,6 +6,7 @@ readers return the same type, so the same decision logic runs on both.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.core import CoreNode, Job
@@ -20,6 +21,7 @@ from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.phase import find_owning_claim, observed_power
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import KindNotServedError, get_or_none
+from homelab_autoscaler.slot.depends_on import INDEX_HOST, find_dependents
 from homelab_autoscaler.slot.job_identity import job_slot_name
 
 if TYPE_CHECKING:
@@ -27,7 +29,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
-    from homelab_autoscaler.runtime import Cache, Client, Clock
+    from homelab_autoscaler.runtime import Cache, Client, Clock, Lister
 
 
 INDEX_SLOT: Final = "slot"
@@ -160,6 +162,8 @@ class CachedSnapshotReader:
             schedules=tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}")),
             dry_run=self._dry_run,
             awaits_probe=_awaits_probe(slot, self._probed_slots),
+            dependent_names=find_dependents(slot, self._slots.by_index(INDEX_HOST, f"{namespace}/{name}")),
+            read_related=partial(self.read, namespace),
         )
 
     def orphaned_reclaim(self, namespace: str, name: str) -> NodeReclaim | None:
@@ -178,6 +182,7 @@ class UncachedSnapshotReader:
         identity_checker: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
         dry_run: Whether the operator runs in dry run mode.
         probed_slots: The results of this process. With None, the stored `status.probe` is trusted.
+        cached_slots: Saves listing all slots to find the dependents. The operator starts only slots in its cache.
     """
 
     def __init__(
@@ -190,9 +195,10 @@ class UncachedSnapshotReader:
         *,
         dry_run: bool = False,
         probed_slots: ProbedSlots | None = None,
+        cached_slots: Lister[Node] | None = None,
     ) -> None:
         self._dry_run, self._probed_slots = dry_run, probed_slots
-        self._client = client
+        self._client, self._cached_slots = client, cached_slots
         self.identity_checker = identity_checker
         self._heartbeats = heartbeats
         self._clock = clock
@@ -226,7 +232,14 @@ class UncachedSnapshotReader:
             schedules=schedules,
             dry_run=self._dry_run,
             awaits_probe=_awaits_probe(slot, self._probed_slots),
+            dependent_names=self._find_dependents(slot),
+            read_related=partial(self.read, namespace),
         )
+
+    def _find_dependents(self, slot: Node) -> tuple[str, ...]:
+        if self._cached_slots is None:
+            return find_dependents(slot, self._client.list(Node, slot.namespace).items)
+        return find_dependents(slot, self._cached_slots.by_index(INDEX_HOST, f"{slot.namespace}/{slot.name}"))
 
     def _list_schedules(self, slot: Node) -> list[ScheduledMachine]:
         """List the slot's ScheduledMachines. The list is empty if their CRD is not installed."""

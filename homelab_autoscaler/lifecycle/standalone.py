@@ -1,4 +1,4 @@
-"""When a standalone machine stays on without a claim. See docs/design/standalone-machines.md."""
+"""When a standalone machine or a host stays on without a claim. See docs/design/standalone-machines.md."""
 
 from __future__ import annotations
 
@@ -12,16 +12,18 @@ if TYPE_CHECKING:
 
 def is_power_off_ordered(snapshot: SlotSnapshot) -> bool:
     """Return whether a user or a power cut requires the machine to be off."""
-    return snapshot.keep_off is not None or snapshot.overrides_use or is_power_off_demanded(snapshot)
+    return snapshot.keep_off is not None or snapshot.is_shutdown_urgent or is_power_off_demanded(snapshot)
 
 
 def why_left_on(snapshot: SlotSnapshot) -> str:
     """Return why the operator does not power the machine off when its claim ends, or "" if it does."""
     spec = snapshot.slot.spec
-    if spec.probe is None or spec.unsupported_reason:
+    if (spec.probe is None and not snapshot.is_host) or spec.unsupported_reason:
         return ""
     if not spec.has_shutdown:
         return "the slot has no shutdown, so the operator only wakes the machine"
+    if spec.activity_check is None and snapshot.is_host:
+        return "it is the host of other machines, so only an activity check allows a power-off. Set spec.activityCheck"
     if spec.activity_check is None and not is_power_off_ordered(snapshot):
         return (
             "the slot has no activity check, so only a user or a power cut powers the machine off. Set "

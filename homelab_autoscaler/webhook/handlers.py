@@ -93,6 +93,7 @@ def build_handlers(
                 policy,
                 uncached.is_reclaimed,
                 allowed_nodes=allowed_nodes,
+                get_slot=reader.get_slot,
                 device_index=reader.device_index,
             ),
             PATH_GROUPS: GroupValidator(reader.slots_of_group),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.addresses import invalid_addresses, url_fix
@@ -16,6 +17,7 @@ from homelab_autoscaler.provider.options import parse_threshold
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.validation import Blocks, FieldError, pattern_warnings, validate_patterns
+from homelab_autoscaler.slot.depends_on import describe_cycle
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.keep_off import KeepOff, unreadable_keep_off
 from homelab_autoscaler.slot.node_protection import NodeProtection
@@ -54,6 +56,7 @@ class SlotValidator:
         is_reclaimed: Returns whether a slot has a NodeReclaim, given its namespace and name.
         allowed_nodes: Shell patterns of the nodes that slots may name. Empty allows all.
         device_index: Returns a function that looks up slots by power device.
+        get_slot: Returns a slot by namespace and name, or None.
     """
 
     def __init__(
@@ -66,10 +69,11 @@ class SlotValidator:
         *,
         allowed_nodes: tuple[str, ...] = (),
         device_index: Callable[[], SlotsByDevice] = lambda: index_by_device(()),
+        get_slot: Callable[[str, str], Node | None] = lambda _namespace, _name: None,
     ) -> None:
         self._device_index = device_index
         self._protection = NodeProtection(allowed_nodes=allowed_nodes)
-        self._get_group = get_group
+        self._get_group, self._get_slot = get_group, get_slot
         self._slots_of_node = slots_of_node
         self._claims_of_slot = claims_of_slot
         self._policy = policy
@@ -91,6 +95,7 @@ class SlotValidator:
             *new_causes(_address_errors(slot), _address_errors(old)),
             *new_causes(_keep_off_errors(slot), _keep_off_errors(old)),
             *_validate_activity_check(slot, old),
+            *self._validate_hosts(slot, old),
             *self._validate_taints(slot, old),
             *self._validate_pod_specs(slot, old),
             *self._validate_process_patterns(slot, old),
@@ -140,6 +145,12 @@ class SlotValidator:
                 f"{slot.name}` first"
             )
             yield FieldCause(_NODE_NAME_PATH, text, "FieldValueForbidden")
+
+    def _validate_hosts(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
+        """Reject a cycle if the slot gets a new host. A missing host is allowed, because it may be applied later."""
+        is_extended = set(slot.spec.depends_on) - set(old.spec.depends_on if old else ())
+        if is_extended and (cycle := describe_cycle(slot, partial(self._get_slot, slot.namespace))):
+            yield FieldCause("spec.dependsOn", f"Forbidden: {cycle}", "FieldValueForbidden")
 
     def _validate_taints(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
         """Reject taints in the slot's spec that conflict with its Group, unless they conflicted before the update."""

@@ -61,6 +61,8 @@ class Call(StrEnum):
     """The operator, for a machine that has been off for longer than its pool's `maintenance.afterOff`."""
     ROLLOUT = "Rollout"
     """The operator, for a DaemonSet or pod that waits on the kept Node of a machine that is off."""
+    DEPENDENCY = "Dependency"
+    """The operator, for a requested slot that lists this slot in `spec.dependsOn`."""
     DELETE_NODES = "DeleteNodes"
     """A scale-down that homecluster-dev/homelab-autoscaler recorded. Such a claim never powers a machine on."""
     DECREASE_TARGET_SIZE = "DecreaseTargetSize"

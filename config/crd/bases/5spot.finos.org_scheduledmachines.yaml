@@ -663,6 +663,7 @@ spec:
                     - WakeOnDemand
                     - Maintenance
                     - Rollout
+                    - Dependency
                     - DeleteNodes
                     - DecreaseTargetSize
                 required:
@@ -1508,6 +1509,7 @@ spec:
                     - WakeOnDemand
                     - Maintenance
                     - Rollout
+                    - Dependency
                     - DeleteNodes
                     - DecreaseTargetSize
                 required:

@@ -102,6 +102,7 @@ spec:
                     - WakeOnDemand
                     - Maintenance
                     - Rollout
+                    - Dependency
                     - DeleteNodes
                     - DecreaseTargetSize
                     x-kubernetes-validations:

@@ -67,7 +67,7 @@ _DEADLINE_PAUSED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
     True,
     "TimersPaused",
-    "A freeze, dry run or power cut has paused the claim. It gets its remaining time back afterwards.",
+    "A freeze, dry run, power cut or wait for a host has paused the claim. It gets its remaining time back afterwards.",
 )
 _DEADLINE_SET: Final = new_condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
 _DEADLINE_NOT_NEEDED: Final = new_condition(

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
 _WAIT_REASONS: Final = frozenset({activity.CHECKING.reason, activity.IN_USE, activity.UNKNOWN})
 _SHORT_INTERVAL_SECONDS: Final = 60
+_URGENT_INTERVAL_SECONDS: Final = 20
 _JOB_LIMIT: Final = timedelta(seconds=2 * PROBE_TIMEOUT_SECONDS)
 """For a Job that Kubernetes does not end, for example because the node of its pod is gone."""
 
@@ -97,6 +98,8 @@ def _next_check_at(snapshot: SlotSnapshot, settings: Settings) -> datetime:
     # Without a kubelet, only the check shows that the user has shut the machine down, and a wake waits for that.
     if is_under_test(snapshot.slot) or (record.heartbeat_lost and record.answer is Activity.IN_USE):
         seconds = min(seconds, _SHORT_INTERVAL_SECONDS)
+    if snapshot.is_shed:  # Only a host is still asked, and it runs on battery.
+        seconds = min(seconds, _URGENT_INTERVAL_SECONDS)
     return record.answered_at + timedelta(seconds=seconds) if record.answered_at else snapshot.now
 
 

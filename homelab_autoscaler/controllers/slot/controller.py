@@ -24,6 +24,7 @@ from homelab_autoscaler.controllers.slot import (
     cleanup,
     clock_repair,
     finalizer,
+    hosts,
     maintenance,
     next_claim,
     operations,
@@ -102,6 +103,7 @@ STAGES: Final = (
     # The steps below would add a finalizer, and deleting the slot would then power its machine off.
     Stage(when=lambda snapshot, _: bool(snapshot.leftover_message), steps=(status.report_leftover,), then=END),
     Stage(steps=(pause_drain,), on_stop=END),  # Before the dry run, which pauses a drain as a freeze does.
+    Stage(steps=(hosts.report_unavailable_host,)),
     Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(report_dry_run,)),
     Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(WithResult(status.write),), then=END),
     Stage(
@@ -112,6 +114,7 @@ STAGES: Final = (
     # These steps come before `check_config`, because a misconfigured or reclaimed slot needs them too.
     Stage(
         steps=(
+            hosts.record_dependents,
             pending_shutdown.sync,
             next_claim.record_requests,
             cleanup.finish_missed_return,  # Starts the grace period that delays the shutdown of a returned machine.
@@ -251,16 +254,24 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
     controller = (
         ControllerBuilder(manager, "slot")
         .for_(Node, namespace=namespace)
+        .watches(Node, mappers.related_slots, namespace=namespace, in_informer_thread=True)
         .watches(Node, mappers.conflicting_slots, namespace=namespace, in_informer_thread=True)
         .watches(Node, mappers.slots_on_same_circuit, circuit_changed, namespace=namespace, in_informer_thread=True)
-        .watches(NodeClaim, mappers.slot_of_claim, namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, mappers.with_related(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, deps.startup_throttle.slots_to_requeue, namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, partial(mappers.slots_affected_by_node, identities), in_informer_thread=True)
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
-        .watches(ScheduledMachine, mappers.slot_of_schedule, namespace=deps.options.schedule_namespace)
+        .watches(
+            ScheduledMachine, mappers.with_related(mappers.slot_of_schedule), namespace=deps.options.schedule_namespace
+        )
         # A dry run reports the next maintenance wake, which depends on which other machines are on.
-        .watches(Group, mappers.slots_of_group, None if deps.options.dry_run else pool_changed, namespace=namespace)
+        .watches(
+            Group,
+            mappers.with_related(mappers.slots_of_group),
+            None if deps.options.dry_run else pool_changed,
+            namespace=namespace,
+        )
         .with_options(workers=deps.options.workers)
         .complete(deps.denial_reporter.wrap(SlotReconciler(deps, monitor), "slot", slot_denial_key))
     )

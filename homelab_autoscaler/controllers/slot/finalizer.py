@@ -25,6 +25,7 @@ from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, on_demand_taint_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
+from homelab_autoscaler.lifecycle.standalone import is_left_on
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result, get_or_none, patch_metadata
@@ -68,7 +69,7 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
         return CONTINUE
     if not _belongs_to_other_slot(deps.cached, snapshot):
         # The operator never powers off a node whose name is not allowed, so there is nothing to wait for.
-        if snapshot.may_be_running and not deps.protection.name_violation(snapshot.node_name):
+        if snapshot.may_be_running and not (deps.protection.name_violation(snapshot.node_name) or is_left_on(snapshot)):
             return CONTINUE
         _clean_up_node(deps, snapshot)
     _remove_finalizer(deps, slot)

@@ -62,7 +62,9 @@ def _release_slot(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Remove the pending shutdown and the finalizer of a machine that gets no shutdown."""
     slot = snapshot.slot
     annotations, finalizers = pending_shutdown.removed_annotation(slot), pending_shutdown.without_finalizer(slot)
-    if not annotations and names.FINALIZER_SLOT not in slot.metadata.finalizers:
+    if _needs_node_cleanup(snapshot):
+        finalizers = pending_shutdown.with_finalizer(slot) or list(slot.metadata.finalizers)
+    if not annotations and finalizers == list(slot.metadata.finalizers):
         return CONTINUE
     patch_metadata(deps.client, slot, {"annotations": annotations, "finalizers": finalizers or None})
     return stop_and_requeue(deps, snapshot)

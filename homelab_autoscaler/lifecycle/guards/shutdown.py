@@ -101,7 +101,7 @@ def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
 
 
 def kubelet_missing(inputs: GuardInput) -> Blocked | None:
-    """A machine with an owner or a probe is powered off only while it responds. It may run another operating system."""
+    """A machine with an owner, a probe or dependents is powered off only while it responds. It may still be in use."""
     snapshot = inputs.snapshot
     if not snapshot.must_respond_for_shutdown or snapshot.heartbeat_lost is False:
         return None

@@ -19,7 +19,7 @@ def unprobed(inputs: GuardInput) -> Blocked | None:
 
 
 def left_on(inputs: GuardInput) -> Blocked | None:
-    """A standalone machine stays on if it has no shutdown. Without an activity check, it is never known to be idle."""
+    """A machine without a shutdown stays on. So does a standalone machine or a host without an activity check."""
     message = why_left_on(inputs.snapshot)
     return Blocked("LeftOn", message, effect=Effect.CANCEL) if message else None
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.guards import common, shutdown, standalone, startup
+from homelab_autoscaler.lifecycle.guards import common, hosts, shutdown, standalone, startup
 from homelab_autoscaler.lifecycle.guards.base import Alternative, Blocked, GuardInput
 from homelab_autoscaler.phase import Operation
 
@@ -64,6 +64,7 @@ GUARDS: Final = (
     Guard(startup.claim_not_admitted, STARTUP, stops_unsuspended_job=False),
     Guard(startup.schedule_closed, STARTUP),
     Guard(startup.node_renamed, STARTUP),
+    Guard(hosts.host_not_ready, STARTUP),
     Guard(shutdown.kept_on, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.KEEP_ON),
     Guard(shutdown.adoptable, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.ADOPT),
     Guard(standalone.left_on, SHUTDOWN),
@@ -83,6 +84,7 @@ GUARDS: Final = (
     Guard(common.shared_device, BOTH, when_shed=KEEPS_CLAIM),
     Guard(shutdown.protected_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(standalone.address_of_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
+    Guard(hosts.dependent_running, SHUTDOWN),
     Guard(shutdown.in_use, SHUTDOWN),
     Guard(shutdown.retry_backoff, SHUTDOWN, stops_unsuspended_job=False),
     Guard(shutdown.flapping, SHUTDOWN, when_shed=SKIPPED),

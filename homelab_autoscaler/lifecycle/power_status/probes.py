@@ -166,7 +166,12 @@ def _start_probe_if_due(
     started = ProbeRecord(
         request=trigger, started_at=snapshot.now, job_uid=record.job_uid, mismatches=record.mismatches
     )
-    _start_probe(deps, slot, command, started)
+    host = snapshot.related(snapshot.awaited_host) if snapshot.awaited_host else None
+    if host is not None and not (host.is_running or snapshot.is_running):
+        message = f"its host {host.slot.name} is off. Run `homelab-autoscaler claim {host.slot.name}` first"
+        _write_record(deps, slot, replace(started, message=message, outcome=ProbeOutcome.SKIPPED))
+    else:
+        _start_probe(deps, slot, command, started)
     return None
 
 
@@ -186,6 +191,8 @@ def _next_probe_at(settings: Settings, snapshot: SlotSnapshot, record: ProbeReco
     # The command is built only to see whether a driver can report the power state, so it needs no image.
     if not delay or build_power_probe_command(snapshot.slot, image="") is None:
         return None  # Automatic probes are turned off or impossible.
+    if snapshot.awaited_host:
+        return None  # The host may be the power device, and is off or about to be.
     if 0 < record.mismatches < _MISMATCH_THRESHOLD and record.started_at is not None:
         return record.started_at + delay
     changed_at = _last_power_change(snapshot)

@@ -1059,6 +1059,7 @@ spec:
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
+                        - Dependency
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string
@@ -7903,6 +7904,7 @@ spec:
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
+                        - Dependency
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string
@@ -8710,6 +8712,7 @@ spec:
                         - WakeOnDemand
                         - Maintenance
                         - Rollout
+                        - Dependency
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string

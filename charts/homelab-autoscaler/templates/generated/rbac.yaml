@@ -592,8 +592,8 @@ spec:
           - nodeclaims/status
         scope: '*'
   validations:
-    - expression: 'oldObject != null || !(object.spec.request.call in [''Schedule'', ''Adopt'', ''ManualPowerOn'', ''WakeOnDemand'', ''Maintenance'', ''Rollout''])'
-      message: 'only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout. Use "Manual"'
+    - expression: 'oldObject != null || !(object.spec.request.call in [''Schedule'', ''Adopt'', ''ManualPowerOn'', ''WakeOnDemand'', ''Maintenance'', ''Rollout'', ''Dependency''])'
+      message: 'only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency. Use "Manual"'
       reason: Forbidden
     - expression: 'oldObject != null || object.spec.request.call in [''Manual'', ''IncreaseSize''] || variables.mayForce'
       message: 'you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
@@ -1739,6 +1739,9 @@ spec:
   validations:
     - expression: '!(''infra.homecluster.dev/activity-record'' in variables.after) || ''infra.homecluster.dev/activity-record'' in variables.before && variables.before[''infra.homecluster.dev/activity-record''] == variables.after[''infra.homecluster.dev/activity-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/activity-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/host-record'' in variables.after) || ''infra.homecluster.dev/host-record'' in variables.before && variables.before[''infra.homecluster.dev/host-record''] == variables.after[''infra.homecluster.dev/host-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/host-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim'' in variables.before && variables.before[''infra.homecluster.dev/last-reclaim''] == variables.after[''infra.homecluster.dev/last-reclaim'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/last-reclaim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'

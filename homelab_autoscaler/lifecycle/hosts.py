@@ -1,0 +1,168 @@
+"""Decides when a dependent may start, and when its hosts must be on. This module writes nothing.
+
+A dependent starts only under a host's ready claim, and a host stops only after its claim has ended. Both create their
+suspended Job before the uncached check, so at least one sees the other. See docs/design/standalone-machines.md.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
+from homelab_autoscaler.claim.attempts import MAX_BACKOFF
+from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.sources import AUTOSCALER, DEPENDENCY, WAKE_ON_DEMAND, may_power_on, source_of
+from homelab_autoscaler.claim.takeover import Cause
+from homelab_autoscaler.lifecycle.intent import Intent, Release
+from homelab_autoscaler.lifecycle.pause import unusable_node_wait
+from homelab_autoscaler.slot.depends_on import describe_cycle, reported_host_problem
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.keep_off import unreadable_keep_off
+from homelab_autoscaler.slot.power_test import is_under_test
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.intent import IntentInput
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+_RETRY_DELAY: Final = timedelta(minutes=1)
+"""A host is unavailable for this long after a failed boot, so that pending pods try another machine first."""
+_BRIEF_OBSTACLES: Final = {
+    ObstacleKind.CLAIMED,
+    ObstacleKind.ON,
+    ObstacleKind.KUBELET_ALIVE,
+    ObstacleKind.JOB_RUNNING,
+    ObstacleKind.SHUTDOWN_PENDING,
+}
+_OBSTACLES_TO_NEW_CLAIMS: Final = {ObstacleKind.PAUSED, ObstacleKind.EXHAUSTED}
+_CONFIG_ERRORS: Final = {SlotCondition.INVALID_SLOT, SlotCondition.UNKNOWN_GROUP}
+
+
+def find_host_problem(dependent: SlotSnapshot, inputs: IntentInput, *, except_host: str = "") -> str:
+    """Return why the dependent cannot expect its hosts to become usable, or ""."""
+    if cycle := describe_cycle(dependent.slot, dependent.related_slot):
+        return f"spec.dependsOn: {cycle}"
+    for name in dependent.slot.spec.depends_on:
+        if name == except_host:
+            continue
+        if (host := dependent.related(name)) is None:
+            return f'its host "{name}" has no slot in this namespace. Create the slot, or remove it from spec.dependsOn'
+        if not host.accepts_dependents and (problem := next(_host_problems(host, inputs), "")):
+            return f"its host {name} is unavailable: {problem}"
+    return ""
+
+
+def _host_problems(host: SlotSnapshot, inputs: IntentInput) -> Iterator[str]:
+    """Yield the reasons why the host cannot get a ready claim now, other than a boot or a shutdown in progress."""
+    slot, claim = host.slot, host.owning_claim
+    is_claimed = claim is not None and claim.wants_machine
+    ignored = _BRIEF_OBSTACLES | (_OBSTACLES_TO_NEW_CLAIMS if is_claimed else set())
+    state = AvailabilityInput(slot, host.claims, host.jobs, host.node, host.is_reclaimed, group=host.group)
+    yield from (
+        entry.message for entry in find_obstacles(state, host.now, inputs.settings) if entry.kind not in ignored
+    )
+    yield from (entry.message for entry in slot.status.conditions if entry.type in _CONFIG_ERRORS)
+    if pause := find_active_freeze(host.group, host.now, dry_run=False) or host.power_cut:
+        yield pause.message
+    if objection := inputs.operator.schedule_objection(host, claim if is_claimed else None):
+        yield objection
+    if _stays_unusable(host, inputs):
+        yield str(host.unusable_reason)
+    if not is_claimed and host.takeover.cause is Cause.DELETED:
+        yield f"a user has requested its power-off. To cancel that, run `homelab-autoscaler claim {slot.name}`"
+    failed_at = slot.status.last_claim.last_failure_at if slot.status.last_claim else None
+    if not (is_claimed or host.is_usable) and failed_at and abs(host.now - failed_at) < _RETRY_DELAY:
+        yield "its last boot has failed"
+
+
+def _stays_unusable(host: SlotSnapshot, inputs: IntentInput) -> bool:
+    """Return whether the host cannot be used, and its claim has no deadline that would end the wait."""
+    claim = host.owning_claim
+    if claim is None or not claim.wants_machine or host.is_usable or host.awaits_probe:
+        return False
+    waited = (host.now - (claim.metadata.creation_timestamp or host.now)).total_seconds()
+    is_overdue = waited > inputs.settings.registration_timeout(host.slot.spec.startup_timeout)
+    return claim.phase is ClaimPhase.READY or (is_overdue and bool(unusable_node_wait(host) or not may_power_on(claim)))
+
+
+def find_running_dependent(host: SlotSnapshot) -> str:
+    """Return the name of a dependent that is on, starting or stopping, or "".
+
+    A dependent that has only a pending shutdown or an unknown state is left to the host's activity check.
+    """
+    for dependent in host.dependents:
+        is_booting = any(claim.is_starting_up and claim.status.power_requested_at for claim in dependent.claims)
+        if dependent.is_running or dependent.awaits_probe or is_booting or dependent.unfinished_jobs():
+            return dependent.slot.name
+    return ""
+
+
+def dependency_intent(inputs: IntentInput) -> Intent:
+    """Request a host for a requested dependent, and release it after the last dependent has stopped."""
+    host, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    recheck_at = host.now + timedelta(seconds=inputs.settings.retry_interval)
+    if requester := next((entry for entry in host.dependents if _requests_host(entry, inputs)), None):
+        timeout = host.group.spec.max_node_provision_time if host.group else None
+        request = ClaimRequest(DEPENDENCY, timeout, requested_by=requester.slot.name)
+        return Intent(request=None if any(_host_problems(host, inputs)) else request, recheck_at=recheck_at)
+    if claim is None or not claim.wants_machine or source_of(claim) is not DEPENDENCY:
+        return Intent()
+    release = Release(Reason.EXPIRED, "no machine that depends on it is requested", _release_delay(inputs))
+    return Intent(release=release, recheck_at=recheck_at)
+
+
+def _requests_host(dependent: SlotSnapshot, inputs: IntentInput) -> bool:
+    """Return whether the dependent is requested, and is running or could start once this host is usable."""
+    claim = dependent.owning_claim
+    if claim is None or not claim.wants_machine or dependent.keep_off or dependent.is_reclaimed:
+        return False
+    if dependent.is_running:
+        return not dependent.is_shed
+    return may_power_on(claim) and not (
+        dependent.power_cut
+        or unreadable_keep_off(dependent.slot)
+        or find_active_freeze(dependent.group, dependent.now, dry_run=False)
+        or any(entry.type in _CONFIG_ERRORS for entry in dependent.slot.status.conditions)
+        or find_host_problem(dependent, inputs, except_host=inputs.snapshot.slot.name)
+    )
+
+
+def _release_delay(inputs: IntentInput) -> str:
+    """Return why a running host keeps a claim that no dependent requests, or ""."""
+    host = inputs.snapshot
+    if not host.is_running:
+        return ""
+    if name := find_running_dependent(host):
+        return f"machine {name} may still be on"
+    if host.slot.spec.probe is not None and _stays_unusable(host, inputs):
+        return str(host.unusable_reason)  # The failed probe may be why the dependent's claim has ended.
+    for dependent in host.dependents:
+        needed = filter(None, (dependent.slot, *map(dependent.related_slot, dependent.slot.spec.depends_on)))
+        if is_under_test(dependent.slot) or any(_has_just_failed(slot, host.now) for slot in needed):
+            return f"machine {dependent.slot.name} may be started again"
+    return ""
+
+
+def _has_just_failed(slot: Node, now: datetime) -> bool:
+    last = slot.status.last_claim
+    if last is None or last.finished_at is None or last.reason is Reason.SUPERSEDED:
+        return False
+    return last.phase is ClaimPhase.FAILED and abs(now - last.finished_at) < MAX_BACKOFF
+
+
+def unavailable_host_intent(inputs: IntentInput) -> Intent:
+    """Release a node's claim that waits for an unavailable host, if its source can choose another machine."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    # The stored condition keeps the source from choosing this slot again.
+    if claim is None or not reported_host_problem(snapshot.slot) or not snapshot.node_name:
+        return Intent()
+    source = source_of(claim)
+    has_choice = source is WAKE_ON_DEMAND or source.is_background or claim.spec.requested_by == AUTOSCALER.requested_by
+    is_waiting = claim.is_starting_up and claim.status.power_requested_at is None and not snapshot.is_running
+    problem = find_host_problem(snapshot, inputs) if has_choice and is_waiting else ""
+    return Intent(release=Release(Reason.CANCELLED_BY_DECREASE, problem) if problem else None)
