@@ -180,7 +180,8 @@ class Takeover:
         if claim is None or not claim.wants_machine or not source_of(claim).released_when_idle:
             return False
         is_lost = heartbeat_lost_at(claim) is not None
-        return is_lost and claim.condition(ClaimCondition.IDLE) is not None and has_harmless_startup(self.slot)
+        is_harmless = self.slot.spec.probe is not None or has_harmless_startup(self.slot)  # A probe requires that.
+        return is_lost and claim.condition(ClaimCondition.IDLE) is not None and is_harmless
 
     @property
     def may_have_suspended_late(self) -> bool:

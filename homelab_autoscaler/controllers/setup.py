@@ -85,6 +85,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     rollouts: dict[str, RolloutRecord] = {}
     intent_rows = intent_table(schedule_states, demand, calls.is_connected if calls else lambda _: False, rollouts)
     deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), intent_rows)
+    deps.operator.mounts = demand.mounts
     node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
     agent_config = AgentConfigWriter(deps.client, node_writer, options.agent_namespace, options.namespace)
 

@@ -34,6 +34,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
 )
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 from homelab_autoscaler.slot.device_conflicts import device_index_keys, find_lost_device
+from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request
 from homelab_autoscaler.slot.remembered_node import LABEL, RESOURCE
 
@@ -102,7 +103,7 @@ class ClusterView:
     @cached_property
     def pending_needs(self) -> set[Needs]:
         """The needs of the unschedulable pods."""
-        return {self.needs_of(pod) for pod in self.pods_on("") if pod.state.unschedulable_since and not pod.deleting}
+        return {self.needs_of(pod) for pod in self.unbound_pods if pod.state.unschedulable_since and not pod.deleting}
 
     @cached_property
     def needed_features(self) -> set[str]:
@@ -118,8 +119,16 @@ class ClusterView:
         return {name: self.devices.with_drivers(room) for name, room in current_rooms(nodes, pods).items()}
 
     def slots_of(self, group: Group) -> Sequence[Node]:
-        """Return the slots of a pool."""
-        return self._find(Node, group_of_slot, key_of(group))
+        """Return the slots of a pool, without standalone machines."""
+        return node_slots(self._find(Node, group_of_slot, key_of(group)))
+
+    def is_standalone_pool(self, group: Group) -> bool:
+        """Return whether the pool has only standalone machines."""
+        return is_standalone_pool(self._find(Node, group_of_slot, key_of(group)))
+
+    def slots_for_node(self, node_name: str) -> Sequence[Node]:
+        """Return the slots that have this `kubernetesNodeName`."""
+        return self._find(Node, node_name_of_slot, node_name)
 
     def group_of(self, slot: Node) -> Group | None:
         """Return a slot's Group, or None if it does not exist."""
@@ -139,11 +148,20 @@ class ClusterView:
 
     def node_of(self, slot: Node) -> CoreNode | None:
         """Return a slot's Kubernetes Node, or None if it is not registered."""
-        return next(iter(self._find(CoreNode, _own_key, f"/{slot.spec.kubernetes_node_name}")), None)
+        return self.node_named(slot.spec.kubernetes_node_name)
+
+    def node_named(self, name: str) -> CoreNode | None:
+        """Return a Kubernetes Node, or None if it does not exist."""
+        return next(iter(self._find(CoreNode, _own_key, f"/{name}")), None)
+
+    @property
+    def unbound_pods(self) -> Sequence[PodSummary]:
+        """The pods that are not bound to a node."""
+        return self._find(PodSummary, _node_of_pod, "")
 
     def pods_on(self, node_name: str) -> Sequence[PodSummary]:
-        """Return the pods that are bound to a node, including finished ones. For "", return the unbound pods."""
-        return self._find(PodSummary, _node_of_pod, node_name)
+        """Return the pods that are bound to a node, including finished ones. A standalone machine has none."""
+        return self._find(PodSummary, _node_of_pod, node_name) if node_name else ()
 
     def pods_of_template(self, key: str) -> Sequence[PodSummary]:
         """Return the pods that have this `backoff.template_key`."""
@@ -153,7 +171,7 @@ class ClusterView:
     def availability(self, slot: Node) -> AvailabilityInput:
         """Collect the objects that determine whether a slot can be claimed."""
         node = self.node_of(slot)
-        same_node = self._find(Node, node_name_of_slot, slot.spec.kubernetes_node_name)
+        same_node = self.slots_for_node(slot.spec.kubernetes_node_name)
         has_request = pending_reclaim_request(node, slot, self.schedules_of(slot)) is not None
         return AvailabilityInput(
             slot,

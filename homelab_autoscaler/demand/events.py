@@ -4,5 +4,6 @@ from typing import Final
 
 WAKING_MACHINE: Final = "WakingMachine"
 NO_MACHINE_TO_WAKE: Final = "NoMachineToWake"
+UNKNOWN_MACHINE: Final = "UnknownMachine"
 WAKE_BACKOFF: Final = "WakeBackoff"
 NOT_READY: Final = "WakeOnDemandNotReady"

@@ -18,7 +18,7 @@ from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.nodeclaim import StrayPod
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.deadlines import MAX_RECOVERY_WAIT, boot_window
+from homelab_autoscaler.claim.deadlines import MAX_RECOVERY_WAIT, boot_window, heartbeat_lost_at
 from homelab_autoscaler.claim.ranking import hourly_rate
 from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.takeover import Stage
@@ -26,6 +26,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, NOT_NEEDED, idle_timeout, is_candidate
+from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import is_lasting, is_workload
@@ -33,9 +34,11 @@ from homelab_autoscaler.lifecycle import activity, power_on
 from homelab_autoscaler.lifecycle.intent import Intent, Release
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
+from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
+from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
 
@@ -46,6 +49,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.machine_needs import MachineNeeds
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.demand.usage import BlockingPod, Usage
     from homelab_autoscaler.lifecycle.intent import IntentInput
@@ -64,6 +68,7 @@ _EARLIER_RELEASE_TIMEOUT: Final = timedelta(minutes=5)
 """How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
 _REPLACEMENT_DELAY: Final = timedelta(seconds=30)
 """Until a Job has replaced a pod that failed because of a reboot."""
+_ASLEEP_AFTER: Final = timedelta(minutes=2)
 _CORDON_TIMEOUT: Final = timedelta(hours=24)
 """The minimum idle timeout of a node that a user or another controller has cordoned, for example to upgrade it."""
 
@@ -104,6 +109,9 @@ class Candidate:
         record, ready_at = PowerOnRecord.read(self.slot), self.claim.status.ready_at
         if record and record.state is PowerOnState.BY_OWNER and record.since and ready_at and record.since > ready_at:
             return self.idle_since
+        if self.slot.spec.probe and (lost_at := heartbeat_lost_at(self.claim)):
+            # It may have fallen asleep by itself. The release ends the claim before the claim would fail.
+            return min(lost_at + _ASLEEP_AFTER, self.idle_since + idle_timeout(self.group))
         return self.idle_since + idle_timeout(self.group)
 
     @property
@@ -123,6 +131,8 @@ class Candidate:
     def stray_pod(self, now: datetime) -> StrayPod | None:
         """Return the claim's `status.strayPod`."""
         pods = [entry.pod for entry in self.blocking_pods or (self.awaited_tasks if now >= self.due_at else ())]
+        if not all(pod.state.node_name and pod.state.node_name == self.slot.spec.kubernetes_node_name for pod in pods):
+            return None  # A pod names or mounts the machine.
         if self.blocker or not pods or not set(templates_of(self.claim)).isdisjoint(map(template_key, pods)):
             return None
         stored = self.claim.status.stray_pod
@@ -241,22 +251,24 @@ def plan_releases(
         seen_pods: Pods that have run since the last plan. Those that are gone and needed the machine restart its timer.
     """
     view, now, seen_pods = usage.view, usage.now, list(seen_pods)
-    candidates = []
+    candidates, needs = [], WakePlanner(view, usage.trigger, settings, now).needs
     for slot in view.all(Node):
         group = view.group_of(slot)
         for claim in view.claims_of(slot):
             if group is not None and not slot.deleting and is_candidate(claim, group):
                 pods, since = usage.pods_to_evict(slot), _idle_since(usage, slot, claim, seen_pods)
                 evicted = [pod for pod in pods if not is_instance_manager(pod)]
+                blocking, tasks = _split_blocking_pods(usage, slot, claim, pods)
+                since = max([since, *_ends_of_needs(needs, slot, seen_pods, now)])
                 candidates.append(
-                    Candidate(slot, group, claim, evicted, *_split_blocking_pods(usage, slot, claim, pods), since)
+                    Candidate(slot, group, claim, evicted, [*blocking, *needs.blocking_pods(slot)], tasks, since)
                 )
     # The last ones stay on for `minSize`: the cheapest, and then the oldest. A wasted boot must not replace them.
     candidates.sort(key=lambda entry: (hourly_rate(entry.slot), entry.claim.status.ready_at or now, key_of(entry.slot)))
     candidates.reverse()
     sizes = Counter(
         (slot.namespace, slot.group)
-        for slot in view.all(Node)
+        for slot in node_slots(view.all(Node))
         if any(is_lasting(claim, now) for claim in view.claims_of(slot))
     )
     plan = []
@@ -278,7 +290,7 @@ def plan_releases(
         entry = replace(candidate, blocker=blocker, blocked_until=until, is_upcoming=is_upcoming)
         check = _activity_wait(view, entry, now)
         if entry.is_free and check in (None, activity.CHECKING):  # A machine that is in use counts for `minSize`.
-            sizes[pool] -= 1
+            sizes[pool] -= len(node_slots([entry.slot]))
         plan.append(replace(entry, awaits_check=check is not None))
     # Of the machines that are due, the empty ones are released first, so that no pod is moved twice.
     return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
@@ -286,8 +298,7 @@ def plan_releases(
 
 def _activity_wait(view: ClusterView, candidate: Candidate, now: datetime) -> Condition | None:
     """Return why the activity check delays a release that is due. The shutdown guards handle a silent machine."""
-    node = view.node_of(candidate.slot) if candidate.is_due(now) else None
-    if node is None or node.status_unknown:
+    if not candidate.is_due(now) or not observe(candidate.slot, view.node_of(candidate.slot)).is_running:
         return None
     record = PowerOnRecord.read(candidate.slot)
     is_owners = record is not None and record.state is PowerOnState.BY_OWNER  # A reclaim follows, not a power-off.
@@ -314,7 +325,7 @@ def is_only_idle(usage: Usage, candidate: Candidate, inputs: IntentInput) -> boo
 
 
 def _unschedulable_pods(view: ClusterView, group: Group) -> Iterator[PodSummary]:
-    pods = (pod for pod in view.pods_on("") if pod.state.unschedulable_since and not pod.deleting)
+    pods = (pod for pod in view.unbound_pods if pod.state.unschedulable_since and not pod.deleting)
     return (pod for pod in pods if is_workload(pod) and not is_ignored(pod, group))
 
 
@@ -350,6 +361,14 @@ def _idle_since(usage: Usage, slot: Node, claim: NodeClaim, seen_pods: Sequence[
     return since
 
 
+def _ends_of_needs(needs: MachineNeeds, slot: Node, seen: Sequence[PodSummary], now: datetime) -> Iterator[datetime]:
+    """Yield when pods that named or mounted the machine have ended. A plan may never have seen them running."""
+    existing = [need.pod for need in needs.of_slot(slot) if need.keeps_on]
+    yield from (pod.state.ended_at for pod in existing if pod.state.ended_at and pod.state.ended_at <= now)
+    if any(n.slot is slot and n.keeps_on and needs.is_current(n) for pod in seen for n in needs.of_pod(pod)):
+        yield now.replace(microsecond=0)
+
+
 def _find_blockers(
     view: ClusterView, candidate: Candidate, pool_size: int, protection: NodeProtection, now: datetime
 ) -> Iterator[tuple[str, datetime | None]]:
@@ -373,7 +392,7 @@ def _find_blockers(
         yield f"node {name} has the annotation {names.ANNOTATION_SCALE_DOWN_DISABLED}", None
     if node is not None and has_foreign_cordon(node) and now < (until := candidate.idle_since + _CORDON_TIMEOUT):
         yield f"node {name} is cordoned, so it is not released before {format_time(until)}", until
-    if pool_size <= group.spec.min_size:
+    if name and pool_size <= group.spec.min_size:
         yield f"spec.minSize of pool {group.name} is {group.spec.min_size}", None
 
 
@@ -385,6 +404,8 @@ def _frequent_boots(candidate: Candidate, settings: Settings, now: datetime) -> 
     """
     count, window = settings.flapping_limit, timedelta(seconds=2 * settings.flapping_window)
     until = candidate.idle_since + timedelta(seconds=settings.flapping_pause)
+    if candidate.slot.spec.probe and heartbeat_lost_at(candidate.claim):
+        return
     if has_booted_often(candidate.slot.status, count, window) and max(now, candidate.due_at) < until:
         cause = f"it has booted {count} times within {format_duration(window)}"
         yield f"{cause}, so it is not released before {format_time(until)}", until
@@ -416,6 +437,8 @@ def _earlier_releases(view: ClusterView, candidate: Candidate, now: datetime) ->
         released_at = other.metadata.deletion_timestamp
         if released_at is None or not other.active or end_reason(other) is not Reason.IDLE:
             continue
+        if any(slot and slot.spec.probe for slot in (candidate.slot, view.slot_of(other))):
+            continue  # A standalone machine has no drain.
         is_same_pool = (other.namespace, other.spec.request.group) == (candidate.group.namespace, candidate.group.name)
         must_wait = candidate.evicted or (is_same_pool and not other.status.shutdown_job_name)
         if must_wait and not is_far_ahead(released_at, now) and now < released_at + _EARLIER_RELEASE_TIMEOUT:

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, PowerState
 from homelab_api.v2alpha1.demand import WakeOnDemand
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.phase import has_lasting_cordon, observed_power
+from homelab_autoscaler.claim.sources import ADOPTION, WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.phase import has_lasting_cordon
+from homelab_autoscaler.phase.observation import observe
 
 if TYPE_CHECKING:
     from datetime import datetime, timedelta
@@ -25,7 +26,8 @@ def is_released_when_idle(claim: NodeClaim, group: Group | None) -> bool:
     source = source_of(claim)
     if group is None or not source.released_when_idle or claim.spec.unsupported_reason:
         return False
-    return source is WAKE_ON_DEMAND or not group.uses_cluster_autoscaler
+    is_standalone = claim.status.ready_at is not None and not claim.status.node_name
+    return source is WAKE_ON_DEMAND or (source is ADOPTION and is_standalone) or not group.uses_cluster_autoscaler
 
 
 def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
@@ -52,7 +54,7 @@ def is_down_while_idle(
     no pod may have started on it (`is_empty`), unless the operator may have just suspended it.
     A foreign cordon suggests that the machine is down for repairs.
     """
-    if takeover.claim is None or not takeover.needs_new_startup or observed_power(node) is PowerState.ON:
+    if takeover.claim is None or not takeover.needs_new_startup or observe(takeover.slot, node).power is PowerState.ON:
         return False
     may_wake = is_empty or takeover.may_have_suspended_late or release_due_at(takeover.claim, group) is not None
     return may_wake and not (node and has_lasting_cordon(node))

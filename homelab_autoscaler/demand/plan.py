@@ -14,7 +14,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, OnDrainTimeout, PowerState, Reason, WakeFor
 from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.demand.backoff import (
     backoff_rejection,
@@ -25,7 +25,8 @@ from homelab_autoscaler.demand.backoff import (
 from homelab_autoscaler.demand.candidates import Candidate, Candidates
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
-from homelab_autoscaler.demand.idle_claims import release_due_at
+from homelab_autoscaler.demand.idle_claims import idle_timeout, release_due_at
+from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
@@ -34,6 +35,7 @@ from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.demand.upcoming import find_feature_wait
 from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -85,6 +87,9 @@ class WakePlan:
         waiting: The pods that wait for a machine that is already requested, each with its claim.
         unserved: The pods that no machine can take, each with the reason.
         blockers: See `Choice.blockers`.
+        abandoned: The claims of standalone machines that no pod needs, and that are not ready after the idle timeout.
+        unmet: The pods that name or mount a machine that cannot be woken, each with a message.
+        unknown: The pods that name an unknown slot, each with a message.
     """
 
     wakes: list[Wake] = field(default_factory=list)
@@ -94,6 +99,9 @@ class WakePlan:
     waiting: list[tuple[PodSummary, NodeClaim]] = field(default_factory=list)
     unserved: list[tuple[PodSummary, str]] = field(default_factory=list)
     blockers: dict[str, str] = field(default_factory=dict)
+    abandoned: list[NodeClaim] = field(default_factory=list)
+    unmet: list[tuple[PodSummary, str]] = field(default_factory=list)
+    unknown: list[tuple[PodSummary, str]] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +151,8 @@ class WakePlanner:
         self._trigger = trigger
         self._settings = settings
         self._now = now
-        self._pools = [group for group in view.all(Group) if group.spec.wake_on_demand is not None]
+        self._on_demand = [group for group in view.all(Group) if group.spec.wake_on_demand is not None]
+        self._pools = [group for group in self._on_demand if not view.is_standalone_pool(group)]
         self._is_one_namespace = len({group.namespace for group in view.all(Group)}) <= 1
         self._candidates = Candidates(view, settings, now)
 
@@ -151,6 +160,11 @@ class WakePlanner:
     def recheck_at(self) -> datetime | None:
         """After `plan`, when the passing of time alone may change the result, or None."""
         return self._candidates.recheck_at
+
+    @property
+    def needs(self) -> MachineNeeds:
+        """The machines that pods name or mount. Keep the result, which is not cached to avoid a reference cycle."""
+        return MachineNeeds(self._view, self._trigger, self._awaits_boot)
 
     @cached_property
     def records(self) -> dict[str, WakeBackoff]:
@@ -193,8 +207,14 @@ class WakePlanner:
                 plan.waiting.append((pod, claim))
         if choice.depends_on_other_pods:
             self._candidates.recheck(self._now + _TOPOLOGY_RECHECK)
+        needs = self.needs
+        plan.unknown += needs.unknown()
+        for slot in filter(self._view.group_of, self._view.all(Node)):
+            self._wake_needed(slot, needs, plan)
+            if slot.spec.probe is not None and not needs.blocking_pods(slot):
+                self._end_unneeded_boot(slot, plan)
         for group in self._pools:
-            self._adjust_size(group, plan)
+            self._adjust_size(group, needs, plan)
         return plan
 
     def explain(self, pod: PodSummary) -> PodVerdict:
@@ -217,6 +237,47 @@ class WakePlanner:
             return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
         return PodVerdict(f"no machine can take it: {choice.unplaced.get(pod.key, '')}", None, machines)
 
+    def _awaits_boot(self, pod: PodSummary) -> bool:
+        name = self._choice.placed.get(pod.key)
+        return name is not None and self._candidates.of(self._slots_by_name[name]).claim is not None
+
+    def _wake_needed(self, slot: Node, needs: MachineNeeds, plan: WakePlan) -> None:
+        """Wake a machine that pods name or mount. The slot controller hands over a machine that is running."""
+        current = list(filter(needs.is_current, needs.of_slot(slot)))
+        if not current or any(wake.slot is slot for wake in (*plan.wakes, *plan.deferred)):
+            return
+        entry, pods = self._candidates.of(slot), [need.pod for need in current if not need.why_no_wake]
+        machine, observation = f"machine {self._name(slot)}", observe(slot, self._view.node_of(slot))
+        if entry.claim and entry.claim.is_starting_up:
+            plan.waiting += [(pod, entry.claim) for pod in pods if not observation.is_running]
+        elif observation.is_running and not entry.shutdown:
+            if observation.unusable_reason and slot.spec.probe:
+                plan.unmet += [(pod, f"{machine} is on, but its readiness probe fails") for pod in pods]
+        elif pods and (problem := self._why_not_woken(entry, plan)):
+            plan.unmet += [(pod, f"{machine} {problem}") for pod in pods if not observation.is_running]
+        elif pods:
+            timeout = entry.group.spec.max_node_provision_time
+            self._add_wake(plan, entry, ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=pods[0].requester), pods)
+        elif not observation.is_running:
+            plan.unmet += [(need.pod, f"{machine} is not woken, because {need.why_no_wake}") for need in current]
+
+    def _why_not_woken(self, entry: Candidate, plan: WakePlan) -> str:
+        if entry.claim and not entry.needs_new_startup:
+            return "is not responding"
+        limit = None if entry.slot.spec.probe or entry.claim else entry.group.spec.max_size
+        if limit is not None and self._planned_size(entry.group, plan) >= limit:
+            return "is in a pool that has reached its spec.maxSize"
+        return entry.obstacle.message if entry.obstacle else ""
+
+    def _end_unneeded_boot(self, slot: Node, plan: WakePlan) -> None:
+        for claim in self._view.claims_of(slot):
+            if _can_cancel(claim) and not observe(slot, None).is_running:
+                plan.cancels.append(claim)
+            elif claim.wants_machine and claim.is_starting_up and source_of(claim) is WAKE_ON_DEMAND:
+                due_at = (claim.spec.requested_at or self._now) + idle_timeout(self._candidates.of(slot).group)
+                self._candidates.recheck(due_at)
+                plan.abandoned += [claim] if due_at <= self._now else []
+
     def _pods_of_down_machines(self) -> Iterator[tuple[str, list[PodSummary]]]:
         """Yield each machine that has to be woken although it has a claim, with the pods that wait for it."""
         for name, slot in self._slots_by_name.items():
@@ -238,12 +299,11 @@ class WakePlanner:
             plan.powered_off += [] if is_off else [entry.slot]
         (plan.wakes if is_off else plan.deferred).append(wake)
 
-    def _adjust_size(self, group: Group, plan: WakePlan) -> None:
+    def _adjust_size(self, group: Group, needs: MachineNeeds, plan: WakePlan) -> None:
         """Add claims up to the pool's `minSize`, or cancel the claims above it that no pod needs."""
         slots, planned = self._view.slots_of(group), {key_of(wake.slot) for wake in plan.wakes}
         minimum = 0 if group.uses_cluster_autoscaler else group.spec.min_size
-        added = sum(key_of(slot) in planned and not self._candidates.of(slot).needs_new_startup for slot in slots)
-        surplus = self._size(group) + added - minimum
+        surplus = self._planned_size(group, plan) - minimum
         if surplus < 0:
             others = (self._candidates.of(slot) for slot in slots if key_of(slot) not in planned)
             free = [e for e in others if not (e.obstacle or e.shutdown) and not (e.claim and is_in_target(e.claim))]
@@ -254,7 +314,7 @@ class WakePlanner:
                     )
                 )
             return
-        used = set(self._choice.placed.values())
+        used = {*self._choice.placed.values(), *map(self._name, filter(needs.blocking_pods, slots))}
         claims = (claim for slot in slots if self._name(slot) not in used for claim in self._view.claims_of(slot))
         plan.cancels += [claim for claim in claims if _can_cancel(claim)][:surplus]
 
@@ -268,10 +328,14 @@ class WakePlanner:
 
     def _is_in_scope(self, pod: PodSummary) -> bool:
         """Return whether wake on demand is responsible for the pod, and not only Cluster Autoscaler."""
-        return pod.key in self._choice.pinned or any(not group.uses_cluster_autoscaler for group in self._pools)
+        return any(pod.key in self._choice.pinned or not group.uses_cluster_autoscaler for group in self._pools)
 
     def _name(self, obj: Node | Group) -> str:
         return obj.name if self._is_one_namespace else key_of(obj)
+
+    def _planned_size(self, group: Group, plan: WakePlan) -> int:
+        planned = {key_of(wake.slot) for wake in plan.wakes if not self._candidates.of(wake.slot).needs_new_startup}
+        return self._size(group) + sum(key_of(slot) in planned for slot in self._view.slots_of(group))
 
     def _size(self, group: Group) -> int:
         return sum(any(map(is_in_target, self._view.claims_of(slot))) for slot in self._view.slots_of(group))
@@ -287,7 +351,7 @@ class WakePlanner:
 
     @cached_property
     def _unschedulable(self) -> list[PendingPod]:
-        pods = self._view.pods_on("") if self._pools else ()
+        pods = self._view.unbound_pods if self._on_demand else ()
         return [self._pending_pod(pod) for pod in pods if not self._why_ignored(pod)]
 
     @cached_property
@@ -371,9 +435,10 @@ class WakePlanner:
 
 
 def _can_cancel(claim: NodeClaim) -> bool:
-    """Return whether the claim was created for pending pods and has had no effect on its machine."""
+    """Return whether the claim was created for pods and has had no effect on its machine."""
     is_unstarted = claim.wants_machine and claim.phase is ClaimPhase.PENDING and not claim.committed
-    return is_unstarted and not claim.is_successor and bool(templates_of(claim))
+    is_for_pod = source_of(claim) is WAKE_ON_DEMAND and (claim.spec.requested_by or "").startswith("pod ")
+    return is_unstarted and not claim.is_successor and (is_for_pod or bool(templates_of(claim)))
 
 
 def _was_left_behind(pod: PodSummary, slot: Node, group: Group | None, now: datetime) -> bool:

@@ -28,7 +28,7 @@ class Trigger:
 
     def why_ignored(self, pod: PodSummary) -> str:
         """Return why the pod wakes no machine, whatever the machines are, or "" if it may wake one."""
-        state, restriction = pod.state, self.why_namespace_ignored(pod.namespace)
+        state, restriction = pod.state, self.why_restricted(pod)
         rules = (
             (pod.deleting, "it is being deleted"),
             (pod.ended, "it has finished"),
@@ -37,17 +37,19 @@ class Trigger:
             (pod.controller_kind == "DaemonSet", "it belongs to a DaemonSet"),
             (names.LABEL_JOB_TYPE in pod.metadata.labels, "it belongs to one of the operator's own Jobs"),
             (restriction, restriction),
-            (
-                state.priority < self.priority_cutoff,
-                (
-                    f"its priority {state.priority} is below the cutoff {self.priority_cutoff}. Give it a higher "
-                    "PriorityClass, or lower the Helm value wakeOnDemand.priorityCutoff"
-                ),
-            ),
             (state.nominated_node, f"the scheduler is making room for it on node {state.nominated_node}"),
             (state.unschedulable_since is None, "the scheduler has not marked it Unschedulable"),
         )
         return next((reason for applies, reason in rules if applies), "")
+
+    def why_restricted(self, pod: PodSummary) -> str:
+        """Return why the pod's namespace or priority may not wake machines, or ""."""
+        if (reason := self.why_namespace_ignored(pod.namespace)) or pod.state.priority >= self.priority_cutoff:
+            return reason
+        return (
+            f"its priority {pod.state.priority} is below the cutoff {self.priority_cutoff}. Give it a higher "
+            "PriorityClass, or lower the Helm value wakeOnDemand.priorityCutoff"
+        )
 
     def why_namespace_ignored(self, namespace: str) -> str:
         """Return why the pods of a namespace wake no machine, or "" if they may."""

@@ -93,7 +93,7 @@ class Usage:
 
     def __init__(self, view: ClusterView, trigger: Trigger, now: datetime, *, is_for_unclaim: bool = False) -> None:
         self._is_for_unclaim = is_for_unclaim
-        self.view = view
+        self.view, self.trigger = view, trigger
         self.now = now
         self._priority_cutoff = trigger.priority_cutoff
 

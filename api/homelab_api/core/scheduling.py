@@ -10,7 +10,7 @@ from typing import ClassVar
 from pydantic import Field
 
 from homelab_api.core.pod import Pod, PodCondition, PodToleration, PodVolume
-from homelab_api.core.storage import NodeSelector, NodeSelectorRequirement, Resources
+from homelab_api.core.storage import NetworkVolume, NodeSelector, NodeSelectorRequirement, Resources
 from homelab_api.meta import KubeModel, KubeObject, ResourceInfo, Time
 
 
@@ -54,7 +54,7 @@ class HostPath(KubeModel):
     type: str = ""
 
 
-class SchedulingVolume(PodVolume):
+class SchedulingVolume(PodVolume, NetworkVolume):
     """A pod volume, with the sources that hold local data or that the scheduler checks for conflicts."""
 
     empty_dir: EmptyDir | None = None

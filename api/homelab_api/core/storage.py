@@ -102,7 +102,27 @@ class ClaimReference(KubeModel):
     name: str = ""
 
 
-class PersistentVolumeSpec(KubeModel):
+class NfsSource(KubeModel):
+    """An NFS export."""
+
+    server: str = ""
+
+
+class CsiSource(KubeModel):
+    """A volume of a CSI driver."""
+
+    driver: str = ""
+    volume_attributes: dict[str, str] = Field(default_factory=dict)
+
+
+class NetworkVolume(KubeModel):
+    """The sources of a pod volume or PersistentVolume that can name a file server."""
+
+    nfs: NfsSource | None = None
+    csi: CsiSource | None = None
+
+
+class PersistentVolumeSpec(NetworkVolume):
     """Where a PersistentVolume can be used, and by which claims."""
 
     storage_class_name: str = ""
@@ -146,6 +166,7 @@ class StorageClass(KubeObject):
     )
 
     provisioner: str = ""
+    parameters: dict[str, str] = Field(default_factory=dict)
     volume_binding_mode: str = "Immediate"
     allowed_topologies: list[TopologyTerm] = Field(default_factory=list)
 

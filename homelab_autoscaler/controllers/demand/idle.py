@@ -19,6 +19,7 @@ from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
 from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand.idle import PODS_UNKNOWN, needed_by, plan_releases
 from homelab_autoscaler.demand.idle_claims import is_candidate
+from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machine
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
@@ -64,10 +65,10 @@ class IdleReconciler:
         self._unsynced_since: float | None = None
 
     def observe(self, obj: KubeObject | None) -> None:
-        """Remember a pod that runs on a slot's machine, because it may be gone before the next reconcile."""
+        """Remember a pod that may need a slot's machine, because it may be gone before the next reconcile."""
         if not isinstance(obj, PodSummary) or obj.ended or obj.deleting or not is_workload(obj):
             return
-        if obj.state.node_name and self._deps.cached.slots_for_node(obj.state.node_name):
+        if obj.state.node_name and (may_need_machine(obj) or self._deps.cached.slots_for_node(obj.state.node_name)):
             with self._lock:
                 self._seen_pods[obj.uid] = obj
 
@@ -111,13 +112,14 @@ class IdleReconciler:
 
     def _follow_ending_claims(self, usage: Usage) -> Iterator[float]:
         """Update the claims that are about to expire or have been released. Yield the delays of requeues."""
-        deps = self._deps
+        deps, needs = self._deps, MachineNeeds(usage.view, usage.trigger)
         for slot in usage.view.all(Node):
             group = usage.view.group_of(slot)
             for claim in usage.view.claims_of(slot):
                 try:
                     if _has_expiry(claim, group):  # `explain` shows which pods would keep the machine on.
                         blocking_pods = usage.find_blocking_pods(slot, usage.pods_to_evict(slot))
+                        blocking_pods += needs.blocking_pods(slot)
                         deps.claim_status.set_idle(claim, needed_by(blocking_pods) if blocking_pods else None)
                     elif claim.phase is ClaimPhase.READY and claim.deleting:
                         yield from self._follow_drain(usage, slot, claim)

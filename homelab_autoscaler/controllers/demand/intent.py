@@ -6,8 +6,10 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.availability import has_ended_during_boot
 from homelab_autoscaler.claim.sources import is_in_target
+from homelab_autoscaler.controllers.demand.mounts import WatchedMounts
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.idle import (
     is_left_on_by_expiry,
@@ -41,11 +43,12 @@ class DemandIntent:
 
     Attributes:
         workloads: The cached pods and volumes.
+        mounts: The mounts of standalone machines.
         planned: The claims that the wake controller has left out because of a dry run, by the `key_of` their slots.
     """
 
     def __init__(self, workloads: Workloads, trigger: Trigger) -> None:
-        self.workloads = workloads
+        self.workloads, self.mounts = workloads, WatchedMounts(workloads)
         self.planned: dict[str, ClaimRequest] = {}
         self._trigger = trigger
 
@@ -57,6 +60,7 @@ class DemandIntent:
         successor = _keep_min_size(inputs) or self._keep_for_pending_pods(inputs)
         if successor is None and stays_on_for_pods(snapshot, inputs.settings):
             successor = pod_successor(snapshot, self._find_requester(inputs))
+        successor = successor or self._keep_needed_machine(inputs)
         return Intent(request=self.planned.get(key_of(snapshot.slot)), successor=successor)
 
     def _idle_release(self, inputs: IntentInput, claim: NodeClaim) -> Intent:
@@ -85,6 +89,22 @@ class DemandIntent:
         wakes = planner.plan(running_slot=snapshot.slot if is_up else None).wakes
         request = next((wake.request for wake in wakes if wake.slot.uid == snapshot.slot.uid), None)
         return replace(request, waits_for_node=is_up and not snapshot.is_usable) if request else None
+
+    def _keep_needed_machine(self, inputs: IntentInput) -> ClaimRequest | None:
+        """Request a running machine that a pod names or mounts."""
+        snapshot, slot, group = inputs.snapshot, inputs.snapshot.slot, inputs.snapshot.group
+        if group is None or group.spec.wake_on_demand is None or group.deleting or not snapshot.is_running:
+            return None
+        last = snapshot.owning_claim or slot.status.last_claim
+        if not snapshot.is_usable and (snapshot.node or (last and last.phase is ClaimPhase.FAILED)):
+            return None  # The claim would not become ready.
+        if power_on.current_record(snapshot, inputs.settings).state is PowerOnState.BY_OWNER:
+            return None
+        # A drain asks in each of its steps, which is too often to list all pods.
+        is_uncached = inputs.operator.uncached and snapshot.node is None
+        view = self.workloads.uncached_view() if is_uncached else self.workloads.view()
+        pods = WakePlanner(view, self._trigger, inputs.settings, snapshot.now).needs.blocking_pods(slot) if view else []
+        return pod_successor(snapshot, pods[0].pod.requester) if pods else None
 
     def _find_requester(self, inputs: IntentInput) -> str:
         """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
@@ -124,7 +144,7 @@ def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:
     if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
         return None
     may_hand_over = (claim is not None and claim.active) or stays_on_for_pods(snapshot, inputs.settings)
-    if not may_hand_over or not snapshot.is_usable:
+    if not may_hand_over or not snapshot.is_usable or snapshot.node is None:
         return None
     in_target = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
     return min_size_request(group) if len(in_target - {snapshot.slot.name}) < group.spec.min_size else None

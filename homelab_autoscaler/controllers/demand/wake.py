@@ -23,6 +23,7 @@ from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.backoff import template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
+from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machine, named_slots
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, describe_deferred
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
@@ -92,11 +93,16 @@ class WakeReconciler:
         """The events that were ever recorded for the pods that are still pending."""
         self._templates: set[str] | None = None
         """The templates whose pods affect the plan. None during a reconcile, when any pod may."""
+        self._has_standalone_slots = False
+        self._needed: dict[Request, tuple[bool, bool]] = {}
+        """For each slot in the last view, whether pods kept its machine on, and whether they mounted it."""
 
     def is_relevant(self, obj: KubeObject | None) -> bool:
         """Return whether a change of a workload object may change the plan. The watches' threads call this."""
         templates = self._templates
         if not isinstance(obj, PodSummary) or templates is None or (obj.deleting and self._room_waits):
+            return True
+        if may_need_machine(obj) and (self._has_standalone_slots or named_slots(obj)):
             return True
         return obj.state.unschedulable_since is not None or template_key(obj) in templates
 
@@ -107,7 +113,8 @@ class WakeReconciler:
         is planned again from the stored objects, so a crash between two writes loses nothing.
         """
         deps, self._templates = self._deps, None
-        if not self._is_in_use():
+        self._has_standalone_slots = any(map(_needs_workloads, deps.cached.slots.list()))
+        if not (self._has_standalone_slots or self._is_in_use()):
             self._workloads.stop(_NAME)
             self._kinds = set()
             self._share_plan(WakePlan())
@@ -122,17 +129,19 @@ class WakeReconciler:
             self._workloads.notify(None)
         planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now(), self._room_waits)
         plan, self._room_waits = planner.plan(), planner.room_waits
+        self._share_needs(view, planner.needs)
         if deps.options.dry_run:
             self._share_plan(plan)
         else:
             self._store_records(view, planner.records)
             for claim in plan.cancels:
                 deps.claim_factory.release(claim, Reason.IDLE, only_pending=True)
+            deps.claim_factory.release_all(plan.abandoned, Reason.IDLE)
             for slot in plan.powered_off:
                 complete_before_heartbeat_expires(deps, slot)
         delays = [deps.settings.idle_resync, *self._run_batch(plan)]
-        pending = [pod for pod in view.pods_on("") if pod.state.unschedulable_since]
-        uids = {pod.uid for pod in pending}
+        pending = [pod for pod in view.unbound_pods if pod.state.unschedulable_since]
+        uids = {pod.uid for pod in pending} | {pod.uid for pod, _ in (*plan.waiting, *plan.unmet)}
         self._earlier = {key for key in self._earlier if key[0] in uids}
         self._templates = {*map(template_key, pending), *(key for r in planner.records.values() for key in r.outcomes)}
         if planner.recheck_at is not None:
@@ -144,7 +153,7 @@ class WakeReconciler:
         return any(map(_needs_workloads, (*self._deps.cached.groups.list(), *self._deps.cached.claims.list())))
 
     def _wait_for_view(self) -> Result:
-        deps, self._kinds = self._deps, set()
+        deps, self._kinds, self._needed = self._deps, set(), {}
         failure = self._workloads.find_failure()
         if failure is None:
             return Result(requeue_after=_SYNC_POLL_SECONDS)
@@ -211,7 +220,7 @@ class WakeReconciler:
         once = None if event.key in self._earlier and event.reason == events.NO_MACHINE_TO_WAKE else event.subject
         self._recorded.add(event.key)
         self._earlier.add(event.key)
-        is_warning = event.reason == events.NO_MACHINE_TO_WAKE
+        is_warning = event.reason in {events.NO_MACHINE_TO_WAKE, events.UNKNOWN_MACHINE}
         self._deps.recorder.event(
             event.pod, "Warning" if is_warning else "Normal", event.reason, event.message, once=once
         )
@@ -229,6 +238,18 @@ class WakeReconciler:
         for pod, reason in plan.unserved:
             message = f"no machine can be woken for this pod: {reason}"
             yield _PodEvent(pod, events.NO_MACHINE_TO_WAKE, plan.blockers[pod.key], message)
+        for reason, problems in ((events.NO_MACHINE_TO_WAKE, plan.unmet), (events.UNKNOWN_MACHINE, plan.unknown)):
+            yield from (_PodEvent(pod, reason, message, message) for pod, message in problems)
+
+    def _share_needs(self, view: ClusterView, needs: MachineNeeds) -> None:
+        """Let the slot controller hand a running machine over to pods, or continue a shutdown that waited for them."""
+        self._intent.mounts.remember(view, needs)
+        old, self._needed = self._needed, {}
+        for slot in view.all(Node):
+            request = Request(slot.namespace, slot.name)
+            state = self._needed[request] = bool(needs.blocking_pods(slot)), bool(needs.mounts(slot))
+            if state != old.get(request) and (any(state) or _needs_workloads(slot)):
+                self._enqueue_slot(request)
 
     def _share_plan(self, plan: WakePlan) -> None:
         """Let the slot controller report the claims that a real run would create."""
@@ -261,6 +282,8 @@ class WakeReconciler:
 
 
 def _needs_workloads(obj: KubeObject) -> bool:
+    if isinstance(obj, Node):
+        return obj.spec.probe is not None  # A mount keeps it on in any pool.
     if isinstance(obj, NodeClaim):
         return obj.active and source_of(obj) is WAKE_ON_DEMAND
     return isinstance(obj, Group) and obj.spec.wake_on_demand is not None

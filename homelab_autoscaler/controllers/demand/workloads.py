@@ -1,21 +1,22 @@
-"""The watches of pods and their volumes, which run only while wake on demand is in use or a Node is kept."""
+"""The watches of pods and their volumes, which run only for wake on demand, kept Nodes and standalone machines."""
 
 from __future__ import annotations
 
 import threading
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim
 from homelab_autoscaler.demand.cluster import VIEW_KINDS, WORKLOAD_KINDS, ClusterView
 from homelab_autoscaler.demand.pod_fit.device_summaries import DEVICE_KINDS, SliceSummary
 from homelab_autoscaler.demand.pod_fit.devices import drivers_on
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
 from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
-from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
+from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from homelab_api.meta import KubeObject
+    from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
 
@@ -126,10 +127,31 @@ class Workloads:
         Raises:
             ApiError: The pods could not be listed completely.
         """
+        if not node_name:
+            return view
         current = self._client.list_bounded(PodSummary, unfinished_pods_selector(node_name)).items
         uids = {pod.uid for pod in current}
         others = (pod for pod in view.all(PodSummary) if pod.ended or pod.state.node_name != node_name)
         return view.replacing({PodSummary: [*(pod for pod in others if pod.uid not in uids), *current]})
+
+    def uncached_view(self) -> ClusterView | None:
+        """Return the view with all pods and volumes read from the API server, or None if they cannot be read."""
+        if (view := self.view()) is None:
+            return None
+        kinds: tuple[type[KubeObject], ...] = (PodSummary, PersistentVolumeClaim, PersistentVolume)
+        cached = {(obj.uid, obj.metadata.resource_version): obj for kind in kinds for obj in view.all(kind)}
+
+        def find_cached(metadata: JsonObject) -> KubeObject | None:
+            return cached.get((metadata["uid"], metadata["resourceVersion"]))
+
+        try:
+            return view.replacing({kind: self._client.list(kind, known=find_cached).items for kind in kinds})
+        except ApiError:
+            return None
+
+    def node_names(self) -> list[str]:
+        """Return the names of all Nodes. This needs no watch of workloads."""
+        return [node.name for node in self._cache.lister(CoreNode).list()]
 
     def notify(self, obj: KubeObject | None) -> None:
         """Call the subscribers."""

@@ -10,6 +10,7 @@ from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_autoscaler.demand.pod_fit.needs import Needs
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.selectors import EVERY_NODE, NODE_NAME, NodeRule, Requirement, Term, node_terms
+from homelab_autoscaler.demand.pod_fit.shares import csi_server, server_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -57,6 +58,28 @@ class Storage:
                 return needs._replace(problem=f'PersistentVolumeClaim "{abbreviate(name)}" {added.problem}')
             needs = needs._replace(rules=needs.rules + added.rules, unmodelled=needs.unmodelled or added.unmodelled)
         return needs
+
+    def servers_of(self, pod: PodSummary) -> set[str]:
+        """Return the hosts of the pod's NFS and SMB volumes, including volumes that do not exist yet."""
+        return {*pod.state.servers, *map(self._server_of_claim, self._claims_of(pod))} - {""}
+
+    def provisioning_servers(self, pod: PodSummary) -> set[str]:
+        """Return the hosts on which a CSI driver is trying to create a volume for the pod."""
+        return {
+            self._server_of_claim(claim)
+            for claim in self._claims_of(pod)
+            if not claim.spec.volume_name and (storage_class := self._classes.get(_class_name(claim)))
+            if storage_class.volume_binding_mode == "Immediate" or _SELECTED_NODE in claim.metadata.annotations
+        } - {""}
+
+    def _claims_of(self, pod: PodSummary) -> Iterable[PersistentVolumeClaim]:
+        return filter(None, (self._claims.get((pod.namespace, name)) for name in pod.state.pvc_names))
+
+    def _server_of_claim(self, claim: PersistentVolumeClaim) -> str:
+        if volume := self._volumes.get(claim.spec.volume_name):
+            return server_of(volume.spec)
+        storage_class = self._classes.get(_class_name(claim))
+        return csi_server(storage_class.provisioner, storage_class.parameters) if storage_class else ""
 
     def _claim_needs(self, namespace: str, name: str) -> Needs:
         claim = self._claims.get((namespace, name))

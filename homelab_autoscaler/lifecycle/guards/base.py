@@ -13,6 +13,8 @@ from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.intent import SourceState
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.lock import LockHeldError
@@ -89,6 +91,18 @@ class Blocked:
         return (new_condition(self.condition_type, True, self.reason, self.message),) if self.condition_type else ()
 
 
+class Mounts:
+    """What mounts the shares of a standalone machine. This base class finds nothing."""
+
+    def pods(self, _slot: Node, /, *, uncached: bool) -> Sequence[str] | None:  # noqa: ARG002
+        """Return `namespace/name` of the pods, oldest first, or None if they are unknown."""
+        return ()
+
+    def nodes(self, _slot: Node, /) -> Sequence[str]:
+        """Return the names of the nodes that may have mounted a share since their boot."""
+        return ()
+
+
 class OperatorState(SourceState):
     """What guards need to know beyond the slot's snapshot.
 
@@ -98,6 +112,11 @@ class OperatorState(SourceState):
 
     started_at: datetime | None = None
     """When the operator started, or None if unknown."""
+    mounts = Mounts()
+
+    def node_snapshot(self, _node_name: str, /) -> SlotSnapshot | None:
+        """Return the snapshot of a node's slot, or None if it has no slot."""
+        return None
 
     def has_slot_for(self, _node_name: str, /) -> bool:
         """Return whether any slot has this name as its `kubernetesNodeName`."""

@@ -112,6 +112,11 @@ class RunningOperatorState(OperatorState):
         slots = self._deps.cached.slots_for_node(slot.spec.kubernetes_node_name)
         return [other for other in slots if other.uid != slot.uid]
 
+    def node_snapshot(self, node_name: str, /) -> SlotSnapshot | None:
+        """Read the snapshot from the cache."""
+        slot = self._deps.cached.oldest_slot_for_node(node_name)
+        return self._deps.snapshots.read(slot.namespace, slot.name) if slot else None
+
     def has_slot_for(self, node_name: str, /) -> bool:
         """Look the Node name up in the cache."""
         return bool(self._deps.cached.slots_for_node(node_name))

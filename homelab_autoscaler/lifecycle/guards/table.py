@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.guards import common, hosts, shutdown, standalone, startup
+from homelab_autoscaler.lifecycle.guards import common, hosts, mounts, shutdown, standalone, startup
 from homelab_autoscaler.lifecycle.guards.base import Alternative, Blocked, GuardInput
 from homelab_autoscaler.phase import Operation
 
@@ -85,6 +85,7 @@ GUARDS: Final = (
     Guard(shutdown.protected_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(standalone.address_of_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
     Guard(hosts.dependent_running, SHUTDOWN),
+    Guard(mounts.mounted, SHUTDOWN),
     Guard(shutdown.in_use, SHUTDOWN),
     Guard(shutdown.retry_backoff, SHUTDOWN, stops_unsuspended_job=False),
     Guard(shutdown.flapping, SHUTDOWN, when_shed=SKIPPED),

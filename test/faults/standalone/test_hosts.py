@@ -2,7 +2,7 @@
 
 import pytest
 from virtual.activity import ACTIVITY_CHECK
-from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.cluster import VirtualCluster
 
 from homelab_api.v2alpha1 import Call
 

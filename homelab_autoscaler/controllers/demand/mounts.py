@@ -1,0 +1,42 @@
+"""Provides the mounts of a standalone machine's shares to the shutdown guards."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.demand.machine_needs import MachineNeeds
+from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.lifecycle.guards.base import Mounts
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from homelab_autoscaler.controllers.demand.workloads import Workloads
+    from homelab_autoscaler.demand.cluster import ClusterView
+
+
+class WatchedMounts(Mounts):
+    """Reads the mounts from the watches of pods and volumes."""
+
+    def __init__(self, workloads: Workloads) -> None:
+        self._workloads = workloads
+        self._nodes: dict[str, set[str]] = {}
+
+    def pods(self, slot: Node, /, *, uncached: bool) -> Sequence[str] | None:
+        """Read the pods from the cache or from the API server."""
+        view = self._workloads.uncached_view() if uncached else self._workloads.view()
+        return None if view is None else [pod.key for pod in MachineNeeds(view, Trigger()).mounts(slot)]
+
+    def nodes(self, slot: Node, /) -> Sequence[str]:
+        """Return the remembered nodes, or all nodes while the pods are unknown."""
+        known = self._nodes.get(slot.uid) if self._workloads.find_failure() is None else None
+        return sorted(self._workloads.node_names() if known is None else known)
+
+    def remember(self, view: ClusterView, needs: MachineNeeds) -> None:
+        """Remember each node with a mount until it is off, because its drain removes the pods earlier."""
+        self._nodes = {
+            slot.uid: {pod.state.node_name for pod in needs.mounts(slot)}
+            | {name for name in self._nodes.get(slot.uid, ()) if not needs.is_confirmed_off(name)}
+            for slot in view.all(Node)
+        }

@@ -1,0 +1,167 @@
+"""Finds the machines that pods name in an annotation or mount. See docs/design/standalone-machines.md."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.demand.cluster import key_of
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.usage import BlockingPod, is_workload
+from homelab_autoscaler.slot.ignored_pods import is_ignored
+from homelab_autoscaler.slot.machine_addresses import hosts_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.trigger import Trigger
+
+_OUT_OF_SERVICE: Final = "node.kubernetes.io/out-of-service"
+"""With this taint, an administrator confirms that a node is off."""
+
+
+class MachineNeed(NamedTuple):
+    """A machine that a pod names or mounts.
+
+    Attributes:
+        pod: The pod.
+        slot: The machine's slot.
+        is_volume: Whether a volume names the machine, and not only the annotation.
+        why_no_wake: Why the pod may not wake the machine, worded to follow "because", or "".
+    """
+
+    pod: PodSummary
+    slot: Node
+    is_volume: bool
+    why_no_wake: str
+
+    @property
+    def is_mount(self) -> bool:
+        """Whether the pod may have mounted the volume."""
+        return self.is_volume and bool(self.pod.state.node_name)
+
+    @property
+    def keeps_on(self) -> bool:
+        """Whether the pod may keep the machine on. A mount does even if it may not wake the machine."""
+        return self.is_mount or not self.why_no_wake
+
+
+def named_slots(pod: PodSummary) -> list[str]:
+    """Return the entries of the pod's `needs-machines` annotation."""
+    return pod.metadata.annotations.get(names.ANNOTATION_NEEDS_MACHINES, "").replace(",", " ").split()
+
+
+def may_need_machine(pod: PodSummary) -> bool:
+    """Return whether the pod has the annotation, or a volume that may be a share."""
+    return bool(pod.state.servers or pod.state.pvc_names) or names.ANNOTATION_NEEDS_MACHINES in pod.metadata.annotations
+
+
+class MachineNeeds:
+    """Relates pods and slots in one view of the cluster. `WakePlanner.needs` provides `awaits_boot`.
+
+    Args:
+        awaits_boot: Returns whether a node is booting for a pending pod.
+    """
+
+    def __init__(
+        self, view: ClusterView, trigger: Trigger, awaits_boot: Callable[[PodSummary], bool] = lambda _: False
+    ) -> None:
+        self._view, self._trigger, self._awaits_boot = view, trigger, awaits_boot
+        self._by_host: dict[str, list[Node]] = defaultdict(list)
+        self._by_name: dict[str, list[Node]] = defaultdict(list)
+        for slot in view.all(Node):
+            for host in hosts_of(slot):
+                self._by_host[host].append(slot)
+            for name in (slot.name, key_of(slot)):
+                self._by_name[name].append(slot)
+
+    def of_pod(self, pod: PodSummary) -> list[MachineNeed]:
+        """Return the machines that the pod names or mounts, whatever state the pod is in."""
+        servers = sorted(self._view.storage.servers_of(pod)) if self._by_host else ()
+        mounted = {key_of(slot): slot for server in servers for slot in self._by_host.get(server, ())}
+        named = {key_of(slot): slot for name in named_slots(pod) if (slot := self._find_slot(pod, name))}
+        slots = (named | mounted).items()
+        return [MachineNeed(pod, slot, key in mounted, self._why_no_wake(pod, slot)) for key, slot in slots]
+
+    def describe_unknown(self, pod: PodSummary) -> str:
+        """Return an error for the first entry of the pod's annotation that does not name exactly one slot, or ""."""
+        name = next((name for name in named_slots(pod) if self._find_slot(pod, name) is None), None)
+        problem = "does not exist. Use a name that `homelab-autoscaler status` lists"
+        if name in self._by_name:
+            problem = f"exists in several namespaces. Write NAMESPACE/{name}"
+        return f'annotation {names.ANNOTATION_NEEDS_MACHINES}: slot "{name}" {problem}' if name else ""
+
+    def unknown(self) -> Iterator[tuple[PodSummary, str]]:
+        """Yield the unfinished pods for which `describe_unknown` has an error, with the error."""
+        return ((pod, error) for pod in self._pods if not pod.ended and (error := self.describe_unknown(pod)))
+
+    def is_current(self, need: MachineNeed) -> bool:
+        """Return whether the pod may be running, or is about to run."""
+        pod = need.pod
+        if pod.ended or pod.state.node_name:
+            return not pod.ended and not self.is_confirmed_off(pod.state.node_name)
+        if pod.deleting or pod.state.is_gated:
+            return False
+        # The pod is not scheduled before its volume exists, and the CSI driver needs the server to create it.
+        return bool(self._view.storage.provisioning_servers(pod) & hosts_of(need.slot)) or self._awaits_boot(pod)
+
+    def is_confirmed_off(self, node_name: str) -> bool:
+        """Return whether the node's machine is off. A Node that is missing or not Ready does not prove that."""
+        view, node = self._view, self._view.node_named(node_name)
+        if node is not None and not node.status_unknown:
+            return False
+        if node is not None and any(taint.key == _OUT_OF_SERVICE for taint in node.spec.taints):
+            return True
+        slots = view.slots_for_node(node_name)
+        return bool(slots) and not any(claim.holds_machine for slot in slots for claim in view.claims_of(slot))
+
+    def of_slot(self, slot: Node) -> Sequence[MachineNeed]:
+        """Return the needs of all pods for the machine, oldest pod first. They may not be current."""
+        return self._by_slot.get(key_of(slot), ())
+
+    def mounts(self, slot: Node) -> list[PodSummary]:
+        """Return the pods that may have a share of the machine mounted now."""
+        return [need.pod for need in self.of_slot(slot) if need.is_mount and self.is_current(need)]
+
+    def blocking_pods(self, slot: Node) -> list[BlockingPod]:
+        """Return the pods that keep the machine on now, oldest first."""
+        return [self._describe(need) for need in self.of_slot(slot) if need.keeps_on and self.is_current(need)]
+
+    def _describe(self, need: MachineNeed) -> BlockingPod:
+        reason = "uses a share of the machine" if need.is_volume else "names the machine in needs-machines"
+        fix = "wait until it ends" if need.pod.is_task else "stop the pod while it is unused"
+        if (node := self._view.node_named(need.pod.state.node_name)) and node.status_unknown:
+            fix = f"if its node {node.name} is off and stays off, taint it with {_OUT_OF_SERVICE}:NoExecute"
+        return BlockingPod(need.pod, reason, fix)
+
+    @cached_property
+    def _pods(self) -> list[PodSummary]:
+        pods = filter(may_need_machine, self._view.all(PodSummary))
+        return [pod for pod in pods if names.LABEL_JOB_TYPE not in pod.metadata.labels]
+
+    @cached_property
+    def _by_slot(self) -> dict[str, list[MachineNeed]]:
+        found, needs = defaultdict(list), (need for pod in self._pods for need in self.of_pod(pod))
+        for need in sorted(needs, key=lambda need: (str(need.pod.metadata.creation_timestamp), need.pod.key)):
+            found[key_of(need.slot)].append(need)
+        return found
+
+    def _find_slot(self, pod: PodSummary, name: str) -> Node | None:
+        slots = self._by_name.get(f"{pod.namespace}/{name}") or self._by_name.get(name, [])
+        return slots[0] if len(slots) == 1 else None
+
+    def _why_no_wake(self, pod: PodSummary, slot: Node) -> str:
+        group, node_name = self._view.group_of(slot), slot.spec.kubernetes_node_name
+        if restriction := self._trigger.why_restricted(pod):
+            return restriction
+        if group is None or group.spec.wake_on_demand is None:
+            return f"pool {slot.group} has no spec.wakeOnDemand"
+        if node_name and not is_workload(pod):  # The pods of a DaemonSet would keep each other's nodes on.
+            return "a DaemonSet pod or static pod cannot request a node"
+        if pod.deleting and node_name and node_name == pod.state.node_name:
+            return "the pod is leaving that machine"
+        return "the pod matches wakeOnDemand.ignorePods" if is_ignored(pod, group) else ""
