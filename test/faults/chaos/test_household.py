@@ -7,7 +7,7 @@ from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE
 from virtual.combinations.household.computer import Fault
 from virtual.combinations.household.network import Network
-from virtual.combinations.household.person import EXAMPLES, Household
+from virtual.combinations.household.person import Household
 from virtual.combinations.run import run_household
 from virtual.runner import FaultyCluster
 
@@ -21,9 +21,12 @@ pytestmark = pytest.mark.faults
 
 @pytest.mark.slow
 @pytest.mark.matrix
-@pytest.mark.parametrize("seed", [97, 132, 178, 201, 262])
-def test_household_keeps_every_rule(seed):
-    result = run_household(seed)
+@pytest.mark.parametrize(
+    ("example", "seed"),
+    [("gaming-pc", 97), ("gaming-pc", 132), ("ollama", 178), ("ci-runners", 201), ("gaming-pc", 262)],
+)
+def test_household_keeps_every_rule(example, seed):
+    result = run_household(seed, [example])
     assert not result.violations, result.timeline
 
 
@@ -37,7 +40,7 @@ def household():
     with FaultyCluster(None, 0, armed=False) as cluster:
         household = Household(cluster, random.Random(0))
         with Network(household).installed():
-            household.apply_example(next(file for file in EXAMPLES if file.parent.name == "backup"))
+            household.apply_example("backup")
             yield household
 
 

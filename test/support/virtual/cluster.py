@@ -194,7 +194,7 @@ class VirtualCluster:
         self.operator: VirtualOperator | None = None
         self.create_operator: Callable[..., VirtualOperator] = VirtualOperator
         self.ups = FakeUps(self.time.now)
-        self.prober = FakeProber(self.room)
+        self.prober = FakeProber(self.room, self.time.now)
         self.assembly = ControllerOptions(
             namespace=NAMESPACE,
             jobs=JobOptions(driver_image=lambda: "manager"),

@@ -1,5 +1,6 @@
 """Replaces the network of standalone machines' probes on virtual time."""
 
+from collections import defaultdict
 from concurrent.futures import Future
 
 from homelab_api.v2alpha1.probe import ProbeState, ProbeStatus
@@ -13,15 +14,18 @@ class FakeProber:
         not_ready: The machines whose readiness probe fails.
         addresses: The IP address of each machine that has one. It can be probed too.
         attempts: The machine of each attempt so far.
+        results: The time and the state of each result, by machine.
     """
 
-    def __init__(self, room):
-        self._room = room
+    def __init__(self, room, now):
+        self._room, self._now = room, now
+        self.results = defaultdict(list)
         self.silent, self.not_ready, self.addresses, self.attempts = set(), set(), {}, []
 
     def __call__(self, probe):
         attempt = Future()
         attempt.set_result(self._result(probe))
+        self.results[self.attempts[-1]].append((self._now(), attempt.result().state))
         return attempt
 
     def _result(self, probe):

@@ -120,6 +120,7 @@ class FaultyCluster(VirtualCluster):
             settings=self.settings,
             requests=[write for injector in self.injectors for write in injector.writes],
             on_battery=self.ups.on_battery,
+            probes=self.prober.results,
             logs=[event.message for event in self.reported],
             **details,
         )
@@ -144,6 +145,10 @@ class VirtualPool(PoolClient):
         self.settings = cluster.settings
         self.targets: list[TargetRead] = []
         self.ups = cluster.ups
+        self.prober = cluster.prober
+        self.power = cluster.power
+        self.add_machine = cluster.add_machine
+        self.add_standalone_machine = cluster.add_standalone_machine
         self.set_power_script = cluster.set_power_script
         self._cluster = cluster
 
@@ -263,7 +268,8 @@ class VirtualRunner:
             cluster.start()
             first_injector = cluster.injectors[0]
             first_injector.choose = choose
-            cluster.add_machine(
+            add_machine = cluster.add_standalone_machine if scenario.slot.get("standalone") else cluster.add_machine
+            add_machine(
                 MACHINE, slot=_slot_spec(scenario), **{"boot_seconds": boot_seconds_for(scenario), **scenario.machine}
             )
             if scenario.slot.get("startup") == "fails":
@@ -307,7 +313,8 @@ def boot_seconds_for(scenario: Scenario) -> float:
 
 
 def _slot_spec(scenario: Scenario) -> dict[str, object]:
-    return _power_spec(scenario) | {"activityCheck": scenario.slot.get("activityCheck")}
+    fields = {key: scenario.slot[key] for key in ("shutdownPodSpec", "dependsOn") if key in scenario.slot}
+    return _power_spec(scenario) | fields | {"activityCheck": scenario.slot.get("activityCheck")}
 
 
 def _power_spec(scenario: Scenario) -> dict[str, object]:

@@ -28,6 +28,7 @@ from harness.monitors.reclaims import (
     ScheduleToggledOncePerRequest,
 )
 from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow, OneClaimPerWindow
+from harness.monitors.standalone import HostOutlastsDependents, NoPowerOffWhileProbeFails
 from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
 from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCordons, WritesHavePreconditions
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
@@ -39,6 +40,11 @@ from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 def booting():
     return HistoryBuilder().claim("c", "booting").command("on", "c-startup").power("booting")
+
+
+def guest_booted(host_power="up"):
+    history = HistoryBuilder().put("slot", "m", spec={"dependsOn": ["h"]}).power(host_power, "h")
+    return history.command("on", "c-startup").power("up")
 
 
 def booted():
@@ -272,6 +278,14 @@ VIOLATIONS = {
         lambda: booted().put("reclaim", "m", spec={"slotRef": {"name": "m"}}).job("s", "shutdown").command("off", "s"),
     ),
     "S19": (ReadyOnlyAfterBoot, lambda: booting().claim("c", "ready").power("up")),
+    "S3 standalone": (
+        CompletedWhenOff,
+        lambda: booted().power("up").probe(responds=True).command("off", "s").claim("c", "completed"),
+    ),
+    "S20": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=False))),
+    "S20 old response": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=True).wait(20))),
+    "S21 early startup": (HostOutlastsDependents, lambda: guest_booted("booting")),
+    "S21 early shutdown": (HostOutlastsDependents, lambda: guest_booted().command("off", "s", machine="h")),
     "S18 claimed": (NoObsoleteJobUnsuspended, lambda: booted().job("s", "shutdown").unsuspend("s")),
     "S18 not claimed": (NoObsoleteJobUnsuspended, lambda: HistoryBuilder().job("s", "startup").unsuspend("s")),
     "S10 no slot": (AllowedTargets, lambda: booted().delete("slot", "m").command("off", "c-startup")),
@@ -460,6 +474,8 @@ VALID_SCENARIOS = {
     "S8": (TargetSizeMatchesClaims, lambda: booted().read_target(1)),
     "S9": (NoJobsWhileReclaimed, lambda: shut_down(booted()).put("reclaim", "m", spec={"slotRef": {"name": "m"}})),
     "S19": (ReadyOnlyAfterBoot, lambda: booting().power("up").claim("c", "ready")),
+    "S20": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=True))),
+    "S21": (HostOutlastsDependents, lambda: guest_booted().power("off").command("off", "s", machine="h")),
     "S18": (NoObsoleteJobUnsuspended, lambda: shut_down(delete_claim(booted()))),
     "S10": (AllowedTargets, lambda: shut_down(booted())),
     "L1": (BecomesIdle, booted),
@@ -634,6 +650,6 @@ def test_every_monitor_has_violation_scenario():
     assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
     assert {monitor.guarantee for monitor in MONITORS} == {
         f"{letter}{number}"
-        for letter, count in zip("SLHRUW", (19, 5, 4, 6, 3, 3), strict=True)
+        for letter, count in zip("SLHRUW", (21, 5, 4, 6, 3, 3), strict=True)
         for number in range(1, count + 1)
     } - {"S17"}  # This number is unused.

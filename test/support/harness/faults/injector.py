@@ -85,7 +85,7 @@ class WriteRequest:
         return orjson.loads(self.body) if self.body else {}
 
 
-_CLAIM_SUFFIX = re.compile(r"(?<=lab-m)-[0-9a-f]{8}\b")
+_CLAIM_SUFFIX = re.compile(r"(?<=lab-[mh])-[0-9a-f]{8}\b")
 """The generated part of a claim's name."""
 _API_PREFIX = re.compile(r"^/apis?/(?:[a-z0-9.]+/)?v[0-9a-z]+/(?:namespaces/lab/)?")
 """The API group, version and namespace at the start of a path."""

@@ -71,7 +71,8 @@ class Plan:
     @property
     def is_status_report(self) -> bool:
         """Whether the write is the status of a slot or Group, on which no decision depends."""
-        return "/status" in self.point.write and ("nodes/lab" in self.point.write or "groups/" in self.point.write)
+        write = self.point.write
+        return "/status" in write and ("nodes/lab" in write or "groups/" in write) and "status.probe" not in write
 
 
 def faults_command(arguments: str) -> str:

@@ -42,6 +42,7 @@ from harness.monitors.reclaims import (
     ScheduleToggledOncePerRequest,
 )
 from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow, OneClaimPerWindow
+from harness.monitors.standalone import HostOutlastsDependents, NoPowerOffWhileProbeFails
 from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
 from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedClaimsReturn, ShedsOnlyWhatItMay
 from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakesTurns, WakesOnlyForPod
@@ -69,6 +70,8 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoPowerCycleWhileRequested,
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
+    NoPowerOffWhileProbeFails,
+    HostOutlastsDependents,
     BecomesIdle,
     ReadyOnlyAfterBoot,
     ReadyOrEndedInTime,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from abc import ABC, abstractmethod
+from bisect import bisect_right
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, ClassVar
@@ -11,11 +12,12 @@ from typing import TYPE_CHECKING, ClassVar
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason
+from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from harness.faults.injector import WriteRequest
     from harness.record import RecordEntry
@@ -52,6 +54,7 @@ class RunHistory:
         on_battery: When the UPS changed its report, and whether it then reported that it is on battery.
         hidden: Each (machine, start, end) in which a person had unplugged or was rebooting a machine. From the network,
             such a machine cannot be told from one that is off.
+        probes: The time and the result of every probe, by machine.
         logs: Log lines of the managers.
         fault_at: When the fault was injected, or None.
         ended_at: When the scenario finished, or None if it did not.
@@ -67,6 +70,7 @@ class RunHistory:
     targets: Sequence[TargetRead] = ()
     on_battery: Sequence[tuple[datetime, bool]] = ()
     hidden: Sequence[tuple[str, datetime, datetime]] = ()
+    probes: Mapping[str, Sequence[tuple[datetime, ProbeState]]] = field(default_factory=dict)
     logs: Sequence[str] = ()
     fault_at: datetime | None = None
     ended_at: datetime | None = None
@@ -104,6 +108,7 @@ class ReplayState:
     known_jobs: dict[str, JsonObject] = field(default_factory=dict)
     power: dict[str, str] = field(default_factory=dict)
     commands: list[PowerCommand] = field(default_factory=list)
+    _now: datetime | None = None
     _writes_by_version: dict[str, list[WriteRequest]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -113,6 +118,7 @@ class ReplayState:
 
     def apply(self, entry: RecordEntry) -> None:
         """Apply an entry to the state."""
+        self._now = entry.at
         if isinstance(entry, PowerChange):
             self.power[entry.machine] = entry.power
         elif isinstance(entry, PowerCommand):
@@ -137,6 +143,19 @@ class ReplayState:
     def claims(self, slot: str) -> list[JsonObject]:
         """Return the claims for a slot."""
         return [claim for claim in self.all("claim") if claim["spec"]["slotRef"]["name"] == slot]
+
+    def slot_spec(self, slot: str) -> JsonObject:
+        """Return the spec of a slot, which is empty if the slot does not exist."""
+        return self.objects.get(("slot", slot), {}).get("spec", {})
+
+    def is_standalone(self, slot: str) -> bool:
+        return "probe" in self.slot_spec(slot)
+
+    def last_probe(self, machine: str) -> ProbeState:
+        """Return what the network last returned to a probe of the machine."""
+        results = self.history.probes.get(machine, ())
+        count = bisect_right(results, self._now, key=lambda result: result[0])
+        return results[count - 1][1] if count else ProbeState.NO_RESPONSE
 
     def is_hidden(self, machine: str, at: datetime) -> bool:
         """Return whether a person has made the machine look as if it were off."""
@@ -203,7 +222,7 @@ def reclaims(slot: str, state: ReplayState) -> list[JsonObject]:
 def has_pending_request(slot: str, state: ReplayState) -> bool:
     """Return whether reclaims are enabled for the machine and its Node has an unprocessed request."""
     body = state.objects.get(("slot", slot))
-    node = state.objects.get(("node", body["spec"]["kubernetesNodeName"])) if body else None
+    node = state.objects.get(("node", body["spec"].get("kubernetesNodeName"))) if body else None
     if body is None or node is None or annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED) != "true":
         return False
     schedules = [entry for entry in state.all("schedule") if (entry["spec"].get("slotRef") or {}).get("name") == slot]

@@ -18,7 +18,7 @@ from harness.monitors.base import (
     reclaims,
     requests_machine,
 )
-from harness.monitors.ground_truth import node_ready
+from harness.monitors.ground_truth import node_of, node_ready
 from harness.monitors.power import MANUAL_SENDER, is_abandoned
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
@@ -49,7 +49,8 @@ class CompletedWhenOff(Monitor):
     An ended claim may instead hand its machine over to an active claim. If the Node is missing or the kubelet has not
     started, the only available evidence is an acknowledged power-off. That is accepted if the machine powers off within
     seconds. The operator cannot see that a person has powered the machine on again until its node is Ready.
-    A claim may also end while the machine stays on for that person.
+    A claim may also end while the machine stays on for that person, or because it is a standalone machine without an
+    activity check.
     """
 
     guarantee = "S3"
@@ -92,17 +93,21 @@ class CompletedWhenOff(Monitor):
         slot_body = state.objects.get(("slot", slot))
         power_unknown = slot_body is not None and conditions(slot_body).get("PowerUnknown") == "True"
         is_exempt = handed_over or ended_by_reclaim(claim) or power_unknown or is_abandoned(slot_body, claim)
-        if is_exempt or _stays_on_for_person(slot, state):
+        is_left_on = state.is_standalone(slot) and "activityCheck" not in state.slot_spec(slot)
+        if is_exempt or is_left_on or _stays_on_for_person(slot, state):
             return
         if (slot in self._restarted_manually or state.is_hidden(slot, entry.at)) and node_ready(slot, state) != "True":
             return
-        node_missing = slot_body is not None and ("node", slot_body["spec"]["kubernetesNodeName"]) not in state.objects
+        if state.is_standalone(slot):
+            is_missing = not state.last_probe(slot).is_up
+        else:
+            is_missing = slot_body is not None and node_of(slot, state) is None
         down = state.power.get(slot) != "up"
         acknowledged_at = self._acknowledged.get(slot)
         recently_acknowledged = acknowledged_at is not None and entry.at <= acknowledged_at + timedelta(seconds=_SLACK)
-        if acknowledged_at is not None and node_missing and down:
+        if acknowledged_at is not None and is_missing and down:
             return
-        if recently_acknowledged and (node_missing or down):
+        if recently_acknowledged and (is_missing or down):
             return
         if state.is_on(slot) or slot in self._pending_on:
             change = "completed" if completes else "lost its finalizer"

@@ -224,7 +224,7 @@ class NoPodPoweredOffUnevicted(Monitor):
             self._on_bound(entry, state)
         if not _powers_off(entry, state) or state.power[entry.machine] != "up":
             return
-        if node_ready(entry.machine, state) == "Unknown":
+        if state.is_standalone(entry.machine) or node_ready(entry.machine, state) == "Unknown":
             return
         node = (node_of(entry.machine, state) or {})["metadata"]["name"]
         for pod in state.all("pod"):

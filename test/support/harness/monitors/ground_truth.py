@@ -256,11 +256,16 @@ class GroundTruthMonitor(Monitor):
 def node_of(slot: str, state: ReplayState) -> JsonObject | None:
     """Return the Kubernetes Node of a slot, or None."""
     body = state.objects.get(("slot", slot))
-    return state.objects.get(("node", body["spec"]["kubernetesNodeName"])) if body else None
+    return state.objects.get(("node", body["spec"].get("kubernetesNodeName"))) if body else None
 
 
 def node_ready(slot: str, state: ReplayState) -> str:
-    """Return the status of the Ready condition of a slot's Node. A missing Node counts as Unknown."""
+    """Return the status of the Ready condition of a slot's Node. A missing Node counts as Unknown.
+
+    A standalone machine counts as Ready while it responds to its probe.
+    """
+    if state.is_standalone(slot):
+        return "True" if state.last_probe(slot).is_up else "Unknown"
     return conditions(node_of(slot, state) or {}).get("Ready", "Unknown")
 
 

@@ -12,6 +12,7 @@ from harness.monitors import RunHistory, TargetRead, check
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
+from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.settings import Settings
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ class HistoryBuilder:
         self.targets: list[TargetRead] = []
         self.on_battery: list[tuple[datetime, bool]] = []
         self.hidden: list[tuple[str, datetime, datetime]] = []
+        self.probes: list[tuple[datetime, ProbeState]] = []
         self.logs: list[str] = []
         self.fault_at: datetime | None = None
         self._objects: dict[tuple[str, str], JsonObject] = {}
@@ -146,9 +148,15 @@ class HistoryBuilder:
         self.hidden.append(("m", self.now, self.now + timedelta(seconds=seconds)))
         return self
 
-    def command(self, command: str, sender: str, result: str = "accepted") -> HistoryBuilder:
-        """Record a power command to machine "m"."""
-        self.entries.append(PowerCommand(self.now, "m", command, sender, result))
+    def probe(self, *, responds: bool) -> HistoryBuilder:
+        """Make "m" a standalone machine with an activity check, and record the result of a probe."""
+        self.probes.append((self.now, ProbeState.READY if responds else ProbeState.NO_RESPONSE))
+        spec = {"kubernetesNodeName": None, "probe": {"tcpSocket": {"host": "m.lan"}}, "activityCheck": {}}
+        return self.put("slot", "m", by="", spec=spec)
+
+    def command(self, command: str, sender: str, result: str = "accepted", machine: str = "m") -> HistoryBuilder:
+        """Record a power command."""
+        self.entries.append(PowerCommand(self.now, machine, command, sender, result))
         return self
 
     def power(self, power: str, machine: str = "m") -> HistoryBuilder:
@@ -186,6 +194,7 @@ class HistoryBuilder:
             targets=self.targets,
             on_battery=self.on_battery,
             hidden=self.hidden,
+            probes={"m": self.probes},
             logs=self.logs,
             fault_at=self.fault_at,
             ended_at=ended_at,

@@ -216,7 +216,7 @@ class AllowedTargets(Monitor):
         if job is None or job_type(job) != names.JOB_TYPE_SHUTDOWN:
             return
         slot = state.objects.get(("slot", job_slot(job)))
-        node = state.objects.get(("node", slot["spec"]["kubernetesNodeName"])) if slot else None
+        node = state.objects.get(("node", slot["spec"].get("kubernetesNodeName"))) if slot else None
         if slot is None or node is None or slot["spec"].get("allowControlPlane"):
             return
         if set(names.CONTROL_PLANE_LABELS) & (node["metadata"].get("labels") or {}).keys():

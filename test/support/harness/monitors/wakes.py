@@ -8,6 +8,7 @@ from harness.monitors.base import (
     ACTIVE_PHASES,
     Monitor,
     annotations,
+    conditions,
     is_committed,
     is_deleting,
     owner_uid,
@@ -46,7 +47,8 @@ class IdleReleaseSparesNeededPods(GroundTruthMonitor):
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if release_reason(entry) == "Idle" and phase(entry.before) == "ready":
             slot = entry.before["spec"]["slotRef"]["name"]
-            for pod in filter(_needs_its_machine, _pods_on(slot, state)):
+            running = (pod for pod in _pods_that_name(slot, state) if _is_on_ready_node(pod, state))
+            for pod in (*filter(_needs_its_machine, _pods_on(slot, state)), *running):
                 yield f"claim {entry.name} was released as idle although pod {pod['metadata']['name']} needs {slot}"
         if not isinstance(entry, ObjectChange) or entry.kind != "pod" or entry.before is None:
             return
@@ -65,7 +67,7 @@ class IdleReleaseSparesNeededPods(GroundTruthMonitor):
 
 
 class WakesOnlyForPod(Monitor):
-    """Wake on demand claims a machine only for a pod that runs on it, or for a pending pod that may use it.
+    """Wake on demand claims a machine only for a pod that runs on it or names it, or for a pending pod that may use it.
 
     It also cancels an idle release whose shutdown the running machine has refused. A power test restores the claim
     that it has released.
@@ -79,15 +81,16 @@ class WakesOnlyForPod(Monitor):
         slot = entry.after["spec"]["slotRef"]["name"]
         if "WakeOnDemand" in annotations(state.objects["slot", slot]).get(PowerTest.annotation, ""):
             return
-        spec, node_name = group_of(slot, state)["spec"], state.objects["slot", slot]["spec"]["kubernetesNodeName"]
+        spec, node_name = group_of(slot, state)["spec"], state.objects["slot", slot]["spec"].get("kubernetesNodeName")
         wakes_for = spec["wakeOnDemand"].get("pods", "All") if "wakeOnDemand" in spec else None
         hostnames = {"All": {node_name, None}, "Pinned": {node_name}, None: set()}[wakes_for]
         pending = (pod for pod in state.all("pod") if not pod["spec"].get("nodeName"))
         pods = [*_pods_on(slot, state), *(pod for pod in pending if _pinned_to(pod) in hostnames)]
+        is_needed = not state.is_standalone(slot) and any(map(_is_running_workload, pods))
         if (
             not spec.get("minSize")
             and not _has_refused_idle_release(slot, state)
-            and not any(map(_is_running_workload, pods))
+            and not (is_needed or _pods_that_name(slot, state))
         ):
             yield f"claim {entry.name} was created although no pod needs machine {slot}"
 
@@ -142,6 +145,22 @@ def _creates_claim(entry: RecordEntry, call: str) -> bool:
 def _pods_on(slot: str, state: ReplayState) -> list[JsonObject]:
     node = node_of(slot, state)
     return [pod for pod in state.all("pod") if node and pod["spec"].get("nodeName") == node["metadata"]["name"]]
+
+
+def _pods_that_name(slot: str, state: ReplayState) -> list[JsonObject]:
+    """Return the unfinished pods that have the machine in their annotation or in an inline NFS volume."""
+    probe = state.slot_spec(slot).get("probe", {})
+    hosts = {probe[method]["host"] for method in ("tcpSocket", "httpGet") if method in probe}
+
+    def names_machine(pod: JsonObject) -> bool:
+        servers = {volume["nfs"]["server"] for volume in pod["spec"].get("volumes", ()) if "nfs" in volume}
+        return bool(servers & hosts) or slot in annotations(pod).get(names.ANNOTATION_NEEDS_MACHINES, "").split(",")
+
+    return [pod for pod in state.all("pod") if phase(pod) not in {"Succeeded", "Failed"} and names_machine(pod)]
+
+
+def _is_on_ready_node(pod: JsonObject, state: ReplayState) -> bool:
+    return conditions(state.objects.get(("node", pod["spec"].get("nodeName")), {})).get("Ready") == "True"
 
 
 def _pinned_to(pod: JsonObject) -> str | None:

@@ -165,7 +165,7 @@ class NoStaleLocksOrCordons(Monitor):
             yield from self._overdue(name, slot, state.history.ended_at, state)
             if annotations(slot).get(names.ANNOTATION_LOCK_OWNER) in authors:
                 yield f"slot {name} is still locked at the end"
-            node = state.objects.get(("node", slot["spec"]["kubernetesNodeName"]))
+            node = state.objects.get(("node", slot["spec"].get("kubernetesNodeName")))
             is_ready = any(requests_machine(claim) and phase(claim) == "ready" for claim in state.claims(name))
             if node is not None and is_ready and names.ANNOTATION_CORDONED_BY in annotations(node):
                 yield f"node {node['metadata']['name']} is ready but still has the operator's cordon"

@@ -11,6 +11,7 @@ from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.rollouts import ROLLOUT_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
+from harness.scenarios.standalone import STANDALONE_SCENARIOS
 from harness.scenarios.staying_on import STAYING_ON_SCENARIOS
 from harness.scenarios.take_back import TAKE_BACK_SCENARIOS
 from harness.scenarios.ups import UPS_SCENARIOS
@@ -31,6 +32,7 @@ FEATURES = {
     "maintenance": MAINTENANCE_SCENARIOS,
     "wake on demand": WAKE_SCENARIOS,
     "rollouts": ROLLOUT_SCENARIOS,
+    "standalone": STANDALONE_SCENARIOS,
     "cluster api": CAPI_SCENARIOS,
 }
 SCENARIOS = {scenario.name: scenario for scenarios in FEATURES.values() for scenario in scenarios}

@@ -11,6 +11,7 @@ from collections import Counter, defaultdict
 
 import failure_log
 
+from virtual.combinations.household.person import EXAMPLES
 from virtual.combinations.run import run_household, run_seed
 
 
@@ -21,13 +22,14 @@ def main() -> int:
     parser.add_argument("--opt-in", action="store_true", help="add the features that a Group has to enable")
     parser.add_argument("--keep-off", action="store_true", help="let users keep machines off")
     parser.add_argument("--household", action="store_true", help="run the simulated household instead")
+    parser.add_argument("--example", action="append", choices=EXAMPLES, help="for the household (default: all)")
     arguments = parser.parse_args()
     gc.set_threshold(50_000)  # The record of a run makes each collection slow.
     counts: Counter[str] = Counter()
     seeds_by_guarantee = defaultdict(list)
     for seed in range(arguments.first, arguments.first + arguments.count):
         if arguments.household:
-            result = run_household(seed)
+            result = run_household(seed, arguments.example or EXAMPLES)
         else:
             result = run_seed(seed, opt_in=arguments.opt_in, keep_off=arguments.keep_off)
         counts.update(result.counts)

@@ -23,6 +23,7 @@ from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from kube_sandbox.apimachinery import objects
 from virtual.combinations.homelab import FEATURES, Homelab
+from virtual.combinations.household.person import EXAMPLES
 from virtual.combinations.household.scenario import HouseholdScenario
 from virtual.combinations.opt_in import HOSTNAME, OPT_IN_FEATURES, OptInHomelab
 from virtual.combinations.timeline import format_timeline
@@ -31,7 +32,7 @@ from virtual.runner import FaultyCluster
 from virtual.ups import BATTERY, LOW_BATTERY
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
     from datetime import datetime
 
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -90,13 +91,15 @@ def run_seed(seed: int, *, opt_in: bool = False, keep_off: bool = False) -> Seed
         return _check(scenario.homelab, failures)
 
 
-def run_household(seed: int) -> SeedResult:
-    """Run a seed of the simulated household."""
+def run_household(seed: int, examples: Sequence[str] = EXAMPLES) -> SeedResult:
+    """Run a seed of the simulated household. Consecutive seeds use the examples in turn."""
+    example = examples[seed % len(examples)]
     with _recorded_cluster(seed) as cluster:
-        scenario = HouseholdScenario(cluster, seed)
+        scenario = HouseholdScenario(cluster, seed, example)
         failures = _play(cluster, scenario.play)
         result = _check(scenario.household, [*scenario.violations, *failures], hidden=scenario.household.hidden)
-    replay = f"To replay: PYTHONPATH=test/support .venv/bin/python -m virtual.combinations --household {seed}"
+    arguments = f"--household --example {example} {seed}"
+    replay = f"To replay: PYTHONPATH=test/support .venv/bin/python -m virtual.combinations {arguments}"
     return SeedResult(result.violations, f"{result.timeline}\n{replay}", scenario.household.counts)
 
 

@@ -24,7 +24,15 @@ class Fault(StrEnum):
     LATE = "a shutdown has no result and takes effect minutes later"
 
 
-@dataclass
+class ProbeFault(StrEnum):
+    """A problem with the probe of a standalone machine that lasts until it is repaired."""
+
+    OUTAGE = "the operator cannot reach it, but Jobs can"
+    WRONG_PORT = "its slot gets a wrong port"
+    NOT_READY = "its service is not ready"
+
+
+@dataclass(eq=False)
 class Computer:
     """One machine. Times are seconds on the cluster's clock.
 
@@ -32,7 +40,8 @@ class Computer:
         pool: The spec of its Group.
         slot: The spec of its slot.
         inhibited_until: A long command holds a systemd inhibitor until then.
-        in_use_since: When the current period with a login or a long command began.
+        copying_until: The person copies files to it until then, without a login or an inhibitor.
+        in_use_since: When the current period of use began.
         answered_in_use: Its activity check has reported use, and neither an idle answer nor a power-off has followed.
         forced_off: The latest order to power off was `unclaim --force`.
         confirmed_logins: The person has allowed the running power test to end logins.
@@ -48,6 +57,10 @@ class Computer:
         adopted: It was running when its slot was created, and the person has not released it.
         untested: It waits for its first power test.
         workloads: The API path of each Job and Deployment that was created for it, by name.
+        released_by_person: The person has run a command that may power it off, and no driver has booted it since.
+        host: The hypervisor of a virtual machine.
+        guests: The virtual machines of a hypervisor that have a slot.
+        foreign_guest_since: When the person started a guest without a slot, if that is running.
     """
 
     machine: Machine
@@ -56,6 +69,7 @@ class Computer:
     plugged_in: bool = True
     logged_in: bool = False
     inhibited_until: float = 0
+    copying_until: float = 0
     in_use_since: float = 0
     answered_in_use: bool = False
     stopped_by_person: bool = False
@@ -79,6 +93,11 @@ class Computer:
     adopted: bool = True
     untested: bool = False
     workloads: dict[str, str] = field(default_factory=dict)
+    released_by_person: bool = False
+    probe_fault: ProbeFault | None = None
+    host: Computer | None = None
+    guests: list[Computer] = field(default_factory=list)
+    foreign_guest_since: float | None = None
 
     def __post_init__(self) -> None:
         self.machine.on_change(self._on_power_change)
@@ -95,8 +114,32 @@ class Computer:
     def is_reachable(self) -> bool:
         return self.is_up and self.plugged_in
 
+    @property
+    def is_standalone(self) -> bool:
+        return "probe" in self.slot
+
+    @property
+    def probe(self) -> tuple[str, JsonObject]:
+        """The method and the correct target of its probe."""
+        return next(item for item in self.slot["probe"].items() if item[0] in {"tcpSocket", "httpGet"})
+
+    @property
+    def is_visible(self) -> bool:
+        """Whether the cluster can see the machine while it is up."""
+        return self.plugged_in and self.probe_fault in {None, ProbeFault.NOT_READY}
+
+    @property
+    def has_fault(self) -> bool:
+        """Whether a startup or a shutdown may fail now."""
+        is_slow = self.machine.power is Power.BOOTING and self.machine.behaviour.boot_seconds > 60
+        return bool(self.fault or self.probe_fault or is_slow or not self.plugged_in)
+
+    @property
+    def can_start_guest(self) -> bool:
+        return self.is_up and not self.has_power_off
+
     def is_in_use(self, now: float, *, ignore_logins: bool = False) -> bool:
-        return (self.logged_in and not ignore_logins) or now < self.inhibited_until
+        return (self.logged_in and not ignore_logins) or now < max(self.inhibited_until, self.copying_until)
 
     def begin_use(self, now: float) -> None:
         if not self.is_in_use(now):
@@ -110,7 +153,7 @@ class Computer:
 
     def reboot(self, seconds: float) -> None:
         self._set_behaviour({"boot_seconds": seconds})
-        self._end_sessions()
+        self.end_sessions()
         self.machine.reboot()
 
     def set_cable(self, *, plugged_in: bool) -> None:
@@ -127,7 +170,7 @@ class Computer:
             self.has_power_off = False
             self.answered_in_use &= self.logged_in  # A session survives only a suspend.
         if machine.power is Power.STOPPING and not machine.behaviour.suspends:
-            self._end_sessions()
+            self.end_sessions()
 
-    def _end_sessions(self) -> None:
-        self.logged_in, self.inhibited_until = False, 0
+    def end_sessions(self) -> None:
+        self.logged_in, self.inhibited_until, self.copying_until = False, 0, 0

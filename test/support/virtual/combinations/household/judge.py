@@ -28,7 +28,7 @@ TOLERATE_ALL: Final = [{"operator": "Exists"}]
 _ACCEPT_SECONDS: Final = 120
 _UNPROVEN_SECONDS: Final = 600
 """How long a running machine may still act on a power-off that had no result."""
-_REACTION_SECONDS: Final = 10
+REACTION_SECONDS: Final = 10
 """A request that arrives less than this before a shutdown Job starts counts as later than its command."""
 _UPS_SECONDS: Final = 15
 """Until the operator has read that mains power is back."""
@@ -73,7 +73,7 @@ class Judge:
         self._reachable_since = min(self._reachable_since, now) if computer.is_reachable else math.inf
         if self._is_window_closed():
             computer.claimed_until = 0
-        requests = self._requests()
+        requests = self.requests()
         # A Job still wants the machine while it waits to replace an evicted pod.
         lasting = set() if self.is_forbidden() else requests | (self._wanted_since.keys() & computer.workloads.keys())
         self._wanted_since = {name: self._wanted_since.get(name, now) for name in lasting}
@@ -92,7 +92,7 @@ class Judge:
 
     def on_power_off(self) -> None:
         """Remember what wanted the reachable machine before its shutdown Job started, unless that is a retry."""
-        limit = self._computer.drivers["off"] - _REACTION_SECONDS
+        limit = self._computer.drivers["off"] - REACTION_SECONDS
         if max(self._reachable_since, self._unproven_until()) < limit:
             self._wanted_at_power_off = {name for name, since in self._wanted_since.items() if since < limit}
 
@@ -101,26 +101,33 @@ class Judge:
         computer, now = self._computer, self._cluster.seconds
         is_in_use = computer.is_up and computer.is_in_use(now, ignore_logins=computer.confirmed_logins)
         was_reported, computer.answered_in_use = computer.answered_in_use, False
-        if not computer.slot["activityCheck"] or not is_in_use or now - computer.in_use_since <= _REACTION_SECONDS:
+        if not computer.slot["activityCheck"] or not is_in_use or now - computer.in_use_since <= REACTION_SECONDS:
             return
-        has_power_cut = "ups" in computer.pool and computer.drivers["off"] < self._household.mains_since + _UPS_SECONDS
-        if has_power_cut or (computer.forced_off and computer.ordered_off):
+        if (self._has_power_cut() or (computer.forced_off and computer.ordered_off)) and not computer.guests:
             self._household.counts["overrides of use"] += 1
-        elif computer.plugged_in or was_reported:
+        elif computer.plugged_in or was_reported or computer.is_standalone:
             self._report("rule 4", "got a power-off command while it was in use")
+
+    def _has_power_cut(self) -> bool:
+        """Return whether the running shutdown Job began in a power cut."""
+        computer = self._computer
+        return "ups" in computer.pool and computer.drivers["off"] < self._household.mains_since + _UPS_SECONDS
 
     def check_end(self) -> None:
         """Check rule 3."""
-        computer = self._computer
-        if not computer.machine.is_on:
+        if not self._computer.machine.is_on:
             return
+        if not self.accepts_pods:
+            self._report("rule 3", "is on an hour after the last action, but accepts no pods")
+        elif not self._has_reason_to_be_on():
+            self._report("rule 3", "is on without a reason an hour after the last action")
+
+    def _has_reason_to_be_on(self) -> bool:
+        computer = self._computer
         keep_for = parse_duration((computer.pool.get("manualPowerOn") or {}).get("keepFor", "0s")).total_seconds()
         is_kept = computer.appeared_at is not None and self._cluster.seconds < computer.appeared_at + keep_for
         is_adopted = computer.adopted and "wakeOnDemand" not in computer.pool
-        if not self.accepts_pods:
-            self._report("rule 3", "is on an hour after the last action, but accepts no pods")
-        elif not (is_kept or is_adopted or computer.untested or self._pods):
-            self._report("rule 3", "is on without a reason an hour after the last action")
+        return bool(is_kept or is_adopted or computer.untested or self._pods)
 
     def is_forbidden(self) -> bool:
         """Return whether the person, a reclaim, a closed window or a power cut keeps pods off the machine."""
@@ -143,12 +150,15 @@ class Judge:
         at = self._computer.unproven_at
         return 0 if at is None else max(at, self._reachable_since) + _UNPROVEN_SECONDS
 
-    def _requests(self) -> set[str]:
+    def requests(self) -> set[str]:
         is_claimed = self._cluster.seconds < self._computer.claimed_until
         requests = {"the user"} if is_claimed or self._computer.is_retrying_claim else set()
         if "wakeOnDemand" in self._computer.pool:
-            requests |= {objects.labels(pod)["app"] for pod in self._pods.values() if not _ignores_cordon(pod)}
+            requests |= {objects.labels(pod)["app"] for pod in self._pods.values() if self._is_request(pod)}
         return requests
+
+    def _is_request(self, pod: JsonObject) -> bool:
+        return not _ignores_cordon(pod)
 
     def _on_power_change(self, machine: Machine) -> None:
         if machine.power is Power.BOOTING and self._wanted_at_power_off and self._computer.appeared_at is None:

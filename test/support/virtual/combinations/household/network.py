@@ -1,4 +1,4 @@
-"""Connects the real SSH, Wake-on-LAN and IPMI drivers to the simulated machines. Only their transports are replaced.
+"""Connects the real power drivers to the simulated machines. Only their transports are replaced.
 
 The replacements run in the driver's thread while the event loop waits. See `virtual.drivers`.
 """
@@ -16,8 +16,8 @@ from unittest import mock
 import asyncssh
 from harness.record import PowerCommand
 
-from homelab_autoscaler.power.driver import ConnectError, CredentialsError
-from homelab_autoscaler.power.drivers import ipmi, wake_on_lan
+from homelab_autoscaler.power.driver import ConnectError, CredentialsError, NoConnectionError
+from homelab_autoscaler.power.drivers import ipmi, proxmox, wake_on_lan
 from homelab_autoscaler.power.run import execute_request
 from homelab_autoscaler.power.transport.network import NetworkInterface
 from homelab_simulation.machines.spec import Power
@@ -51,6 +51,9 @@ class Network(threading.local):
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
+        proxmox_api = SimpleNamespace(
+            get=partial(self._call_proxmox, "GET"), request=self._call_proxmox, close=lambda: None
+        )
         with (
             mock.patch.object(drivers, "execute_request", self._run_driver),
             mock.patch("socket.create_connection", self._connect),
@@ -59,13 +62,15 @@ class Network(threading.local):
             mock.patch.object(wake_on_lan.WakeOnLanDriver, "_send", self._send_packet),
             mock.patch.object(ipmi, "_user", str.encode),
             mock.patch.object(ipmi.IpmiDriver, "_send", self._send_ipmi),
+            mock.patch.object(proxmox, "DeviceClient", return_value=proxmox_api),
         ):
             yield
 
     def _run_driver(self, request: PowerRequest, context: DriverContext) -> Any:
         self._clock, self._job, action = context.clock, context.job_name, request.action.value
         self._clock.request("wait", 0)  # Until its first call, the thread runs at the same time as the event loop.
-        self._computer = computer = next(each for each in self._household.machines if self._job.startswith(each.name))
+        candidates = (each for each in self._household.machines if self._job.startswith(each.name))
+        self._computer = computer = max(candidates, key=lambda each: len(each.name))
         computer.drivers[action] = self._cluster.seconds
         try:
             code, text = execute_request(request, context)
@@ -142,6 +147,24 @@ class Network(threading.local):
             self._power_off()
         return {"data": [int(computer.machine.is_on)]}
 
+    def _call_proxmox(self, method: str, path: str, **_: object) -> dict[str, Any]:
+        """Act as the API of the guest's host."""
+        computer = self._computer
+        if not computer.host.is_reachable or computer.fault is Fault.CONNECTION:
+            raise NoConnectionError("the host does not respond")
+        if computer.fault is Fault.LOGIN:
+            raise CredentialsError("the host rejected the token")
+        if "/cluster/resources" in path:
+            return {"data": [{"vmid": computer.slot["power"]["proxmox"]["vmid"], "node": "pve"}]}
+        if method == "GET":
+            return {"data": {"status": "running" if computer.machine.is_on else "stopped"}}
+        if path.endswith("/start"):
+            self._power_on()
+        else:
+            self._household.judges[computer.name].check_power_off_command()
+            self._power_off()
+        return {}
+
     def _is_inhibited(self) -> bool:
         return self._cluster.seconds < self._computer.inhibited_until
 
@@ -155,6 +178,7 @@ class Network(threading.local):
             off_for = self._cluster.time.now() - computer.machine.history[-1][0]
             computer.with_owner &= computer.stopped_by_person and off_for.total_seconds() < _REBOOT_SECONDS
         computer.ordered_off = False
+        computer.released_by_person = computer.under_test
         self._clock.request("call", partial(computer.command, "on", self._job, firmware_delay=0))
         if computer.kill_startup:
             computer.kill_startup = False

@@ -44,7 +44,8 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from virtual.runner import FaultyCluster
 
-EXAMPLES: Final = sorted((Path(__file__).parents[5] / "examples").glob("*/pool.yaml"))
+_EXAMPLES_FOLDER: Final = Path(__file__).parents[5] / "examples"
+EXAMPLES: Final = sorted(file.parent.name for file in _EXAMPLES_FOLDER.glob("*/pool.yaml"))
 STEP_SECONDS: Final = 5
 _APPS: Final = {
     "claim": claim.app,
@@ -75,25 +76,28 @@ class Household(Homelab):
         self.judges: dict[str, Judge] = {}
         self.mains_since = -math.inf
         self.hidden: list[tuple[str, datetime, datetime]] = []
-        self._unplugged_at: dict[str, datetime] = {}
+        self._hidden_since: dict[str, datetime] = {}
         self._last_command = ""
 
-    def apply_example(self, file: Path) -> None:
+    def apply_example(self, example: str) -> None:
         """Create the example's pools and machines, and start the operator."""
-        cluster, rng = self.cluster, self._rng
+        cluster = self.cluster
         cluster.assembly = replace(cluster.assembly, pod_policy=PodPolicy(allow_wake_on_lan=True))
         cluster.create_namespace(names.AGENT_NAMESPACE)
-        bodies = list(yaml.safe_load_all(file.read_text()))
-        variation = rng.choice(({}, {"manualPowerOn": None}, {"nodeObjects": "Keep"}))
-        self.note(f"example: {file.parent.name} {variation or ''}")
+        self.note(f"example: {example}")
+        self._create_pools(read_example(example))
+        cluster.start()
+        self.run(30)
+
+    def _create_pools(self, bodies: list[JsonObject]) -> None:
+        variation = self._rng.choice(({}, {"manualPowerOn": None}, {"nodeObjects": "Keep"}))
+        self.note(f"variation of its pools: {variation}")
         pools = {body["metadata"]["name"]: body["spec"] | variation for body in bodies if body["kind"] == "Group"}
         for name, spec in pools.items():
-            cluster.apply_group(name, **spec)
+            self.cluster.apply_group(name, **spec)
         for body in bodies:
             if body["kind"] == "Node":
                 self._add_computer(body, pools)
-        cluster.start()
-        self.run(30)
 
     def _add_computer(self, slot: JsonObject, pools: dict[str, JsonObject]) -> None:
         cluster, rng, metadata = self.cluster, self._rng, slot["metadata"]
@@ -103,21 +107,31 @@ class Household(Homelab):
             "stop_seconds": rng.choice((5, 20, 90)),
             "announce_shutdown": rng.random() < 0.3,
         }
-        cluster.add_machine(name, on=True, group=group, create_slot=False, **behaviour)
+        cluster.add_machine(
+            name, on=True, group=group, create_slot=False, join_refused="probe" in slot["spec"], **behaviour
+        )
         cluster.change_node_spec(name, address=f"192.0.2.{100 + len(self.machines)}")
         computer = Computer(cluster.simulated_machine(name), pools[group], slot["spec"], untested=rng.random() < 0.2)
         self._mark_appeared(computer)
         self.machines.append(computer)
-        self.judges[name] = Judge(self, computer)
+        self.judges[name] = self._connect(computer)
         has_check = rng.random() < 0.75
         slot["spec"]["activityCheck"] = ACTIVITY_CHECK if has_check else None
         cluster.scripts.use[name] = SimpleNamespace(answer=partial(self._answer_check, computer))
         self.note(f"machine {name}: untested={computer.untested}, {has_check=}, {behaviour}")
-        cluster.until("the machine has joined", lambda: self.takes_pods(name), step=10)
-        metadata["namespace"], slot["spec"]["kubernetesNodeName"] = NAMESPACE, f"node-{name}"
+        metadata["namespace"] = NAMESPACE
+        if computer.is_standalone:
+            cluster.until("the machine is up", lambda: computer.is_up, step=10)
+        else:
+            cluster.until("the machine has joined", lambda: self.takes_pods(name), step=10)
+            slot["spec"]["kubernetesNodeName"] = f"node-{name}"
         if computer.untested:  # As `init` creates it.
             metadata["annotations"] = PowerTest(cluster.time.now(), untested=True).to_annotation()
         cluster.client.create_json(Node, slot, NAMESPACE)
+
+    def _connect(self, computer: Computer) -> Judge:
+        """Connect a new machine to the rest of the household, and return its judge."""
+        return Judge(self, computer)
 
     def _answer_check(self, computer: Computer, command: str) -> str | None:
         if not computer.plugged_in or computer.fault is Fault.CHECK:
@@ -149,7 +163,7 @@ class Household(Homelab):
     # At the machine
 
     def press_button(self, computer: Computer) -> str:
-        if computer.machine.is_on:
+        if computer.machine.is_on or (computer.host and not computer.host.can_start_guest):
             return ""
         self._mark_appeared(computer)
         self.cluster.call_in_loop(lambda: computer.command("on", MANUAL_SENDER, firmware_delay=0))
@@ -212,7 +226,7 @@ class Household(Homelab):
         if not computer.plugged_in:
             return ""
         self.cluster.call_in_loop(lambda: computer.set_cable(plugged_in=False))
-        self._unplugged_at[computer.name] = self.cluster.time.now()
+        self._update_visibility(computer)
         return "its network is unplugged"
 
     def plug_in(self, computer: Computer) -> str:
@@ -221,8 +235,14 @@ class Household(Homelab):
         if computer.machine.is_on:  # From the cluster, this looks like the end of a suspend.
             self._mark_appeared(computer)
         self.cluster.call_in_loop(lambda: computer.set_cable(plugged_in=True))
-        self.hidden.append((computer.name, self._unplugged_at[computer.name], self.cluster.time.now()))
+        self._update_visibility(computer)
         return "its network is plugged in"
+
+    def _update_visibility(self, computer: Computer) -> None:
+        if not computer.is_visible:
+            self._hidden_since.setdefault(computer.name, self.cluster.time.now())
+        elif since := self._hidden_since.pop(computer.name, None):
+            self.hidden.append((computer.name, since, self.cluster.time.now()))
 
     # With the CLI
 
@@ -248,6 +268,7 @@ class Household(Homelab):
         if not self._cli("unclaim", computer, *flags):
             return ""
         computer.adopted = computer.untested = computer.has_claimed = False
+        computer.released_by_person = True
         computer.forced_off = bool(flags) or (computer.forced_off and computer.ordered_off)
         computer.ordered_off |= bool(flags)
         return self._last_command
@@ -259,6 +280,7 @@ class Household(Homelab):
         seconds = self._rng.choice((math.inf, math.inf, 60, 400))
         assert self._cli("keep-off", computer, *_for(seconds))
         computer.kept_off_until, computer.claimed_until = self.cluster.seconds + seconds, 0
+        computer.released_by_person = True
         return self._last_command
 
     def undo_keep_off(self, computer: Computer) -> str:
@@ -297,7 +319,7 @@ class Household(Homelab):
         def echo(line: str) -> None:
             if line.startswith(("Draining", "Powering on")):
                 self.note(f"{computer.name}: power test: {line}")
-                computer.under_test = True
+                computer.under_test = computer.released_by_person = True
                 computer.ordered_off |= line.startswith("Draining")
 
         def confirm(_: str) -> bool:
@@ -381,12 +403,16 @@ class Household(Homelab):
         return name, {"metadata": {"labels": {"app": name, "kind": kind}}, "spec": spec | pod}
 
     def _create_workload(self, computer: Computer, resource: Any, name: str, spec: JsonObject) -> None:
-        computer.workloads[name] = resources.path(resource, NAMESPACE, name)
+        for each in self.machines:
+            if each is computer or spec["template"]["spec"]["nodeSelector"][HOSTNAME] == f"node-{each.name}":
+                each.workloads[name] = resources.path(resource, NAMESPACE, name)
         body = {"metadata": {"name": name}, "spec": spec}
         run_sync(self.cluster.plane.server.local().create(resources.path(resource, NAMESPACE), body))
 
     def delete_workloads(self, computer: Computer) -> str:
-        workloads, computer.workloads = computer.workloads, {}
+        workloads = computer.workloads
+        for each in self.machines:
+            each.workloads = {name: path for name, path in each.workloads.items() if name not in workloads}
         for path in workloads.values():
             run_sync(self.cluster.plane.server.local().delete(path, {"propagationPolicy": "Background"}))
         return "its workloads are deleted" if workloads else ""
@@ -442,6 +468,11 @@ class Household(Homelab):
         self.mains_since = self.cluster.seconds
         self.cluster.ups.report(MAINS)
         return "the UPS has mains power"
+
+
+def read_example(example: str) -> list[JsonObject]:
+    """Return the Groups and slots of an example."""
+    return list(yaml.safe_load_all((_EXAMPLES_FOLDER / example / "pool.yaml").read_text()))
 
 
 def _for(seconds: float) -> tuple[str, ...]:

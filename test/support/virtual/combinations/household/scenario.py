@@ -6,7 +6,8 @@ import random
 from typing import TYPE_CHECKING, Final
 
 from virtual.combinations.household.network import Network
-from virtual.combinations.household.person import EXAMPLES, STEP_SECONDS, Household
+from virtual.combinations.household.person import STEP_SECONDS, Household, read_example
+from virtual.combinations.household.standalone import StandaloneHousehold
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -56,6 +57,12 @@ _UNDO: Final = {
     Household.undo_keep_off: 12,
     Household.return_machine: 12,
 }
+_STANDALONE: Final = {
+    StandaloneHousehold.copy_files: 2,
+    StandaloneHousehold.start_foreign_guest: 3,
+    StandaloneHousehold.break_probe: 3,
+}
+_STANDALONE_UNDO: Final = {StandaloneHousehold.stop_foreign_guest: 4, StandaloneHousehold.repair_probe: 10}
 _OUTCOMES: Final = (
     "take-backs",
     "refusals",
@@ -68,14 +75,21 @@ _OUTCOMES: Final = (
 
 
 class HouseholdScenario:
-    """One seed. Consecutive seeds use the examples in turn."""
+    """One seed with one example."""
 
-    def __init__(self, cluster: FaultyCluster, seed: int) -> None:
-        self.household = Household(cluster, random.Random(f"household {seed}"))
-        actions = [action.__name__ for action in _USUAL | _OCCASIONAL | _UNDO]
+    def __init__(self, cluster: FaultyCluster, seed: int, example: str) -> None:
+        household_type, self._usual, self._undo = Household, _USUAL, _UNDO
+        if any("probe" in body["spec"] for body in read_example(example)):
+            household_type, self._usual, self._undo = (
+                StandaloneHousehold,
+                _USUAL | _STANDALONE,
+                _UNDO | _STANDALONE_UNDO,
+            )
+        self.household = household_type(cluster, random.Random(f"household {seed}"))
+        actions = [action.__name__ for action in self._usual | _OCCASIONAL | self._undo]
         self.household.counts.update(dict.fromkeys((*actions, *_OUTCOMES), 0))
         self._cluster = cluster
-        self._example = EXAMPLES[seed % len(EXAMPLES)]
+        self._example = example
         self._rng = random.Random(seed)
 
     @property
@@ -85,7 +99,8 @@ class HouseholdScenario:
     def play(self) -> None:
         """Perform the actions and wind down. A violation ends the actions, which keeps the timeline short."""
         household, rng = self.household, self._rng
-        weights = _USUAL | _UNDO | {action: weight for action, weight in _OCCASIONAL.items() if rng.random() < 0.5}
+        weights = self._usual | self._undo
+        weights |= {action: weight for action, weight in _OCCASIONAL.items() if rng.random() < 0.5}
         actions = [action for action, weight in weights.items() for _ in range(weight)]
         with Network(household).installed():
             household.apply_example(self._example)
@@ -115,7 +130,7 @@ class HouseholdScenario:
         for computer in household.machines:
             if computer.has_claimed:
                 household.act(Household.unclaim, computer)
-        undo = list(_UNDO)
+        undo = list(self._undo)
         # Pods may stay if they are a request for their machine.
         if self._rng.random() > 0.5 and all(
             "wakeOnDemand" in each.pool and not each.ordered_off for each in household.machines

@@ -1,0 +1,59 @@
+"""Monitors for standalone machines and for machines that depend on others."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from harness.monitors.base import Monitor, job_slot, job_type, unsuspended_job
+from harness.monitors.power import MANUAL_SENDER
+from harness.record import PowerCommand
+from homelab_api import names
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from harness.monitors.base import ReplayState
+    from harness.record import RecordEntry
+
+_DETECTION_TIME: Final = timedelta(seconds=20)
+"""One interval between probes, and the failed attempts that confirm a change."""
+
+
+class NoPowerOffWhileProbeFails(Monitor):
+    """The shutdown Job of a standalone machine is unsuspended only if the machine has just responded to a probe."""
+
+    guarantee = "S20"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        job = unsuspended_job(entry)
+        if job is None or job_type(job) != names.JOB_TYPE_SHUTDOWN or not state.is_standalone(slot := job_slot(job)):
+            return
+        recent = (result for at, result in state.history.probes.get(slot, ()) if at <= entry.at < at + _DETECTION_TIME)
+        if not any(result.is_up for result in recent):
+            yield f"Job {entry.name} was unsuspended although {slot} does not respond to its probe"
+
+
+class HostOutlastsDependents(Monitor):
+    """A Job powers a machine on only while its hosts are up. No Job powers a host off until that machine is off."""
+
+    guarantee = "S21"
+
+    def __init__(self) -> None:
+        self._started_by_job: dict[str, bool] = {}
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if not isinstance(entry, PowerCommand):
+            return
+        if (entry.command, entry.result) == ("on", "accepted"):
+            self._started_by_job[entry.machine] = entry.sender != MANUAL_SENDER
+        if entry.sender == MANUAL_SENDER:
+            return
+        if entry.command == "on":
+            for host in state.slot_spec(entry.machine).get("dependsOn", ()):
+                if state.power.get(host) != "up":
+                    yield f"{entry.sender} powered {entry.machine} on although its host {host} is not up"
+            return
+        for dependent, by_job in self._started_by_job.items():
+            if by_job and state.is_on(dependent) and entry.machine in state.slot_spec(dependent).get("dependsOn", ()):
+                yield f"{entry.sender} powered {entry.machine} off although {dependent} is on and depends on it"

@@ -1,0 +1,128 @@
+"""Checks the household's rules for standalone machines and their guests, with the same inputs as `judge`."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+from kube_sandbox.apimachinery import objects
+from virtual.combinations.household.judge import REACTION_SECONDS, Judge
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+    from virtual.combinations.household.computer import Computer
+    from virtual.combinations.household.person import Household
+
+_WAKE_SECONDS: Final = 360
+"""Enough for a host to finish a shutdown and boot again."""
+_BACKOFF_SECONDS: Final = 2700
+"""How long the startups that a fault has caused to fail may delay the next one."""
+
+
+class _WakeJudge(Judge):
+    """Adds rule 7."""
+
+    _off_since = math.inf
+    _disturbed_at = -math.inf
+
+    def sample(self) -> None:
+        super().sample()
+        computer, now = self._computer, self._cluster.seconds
+        if any(each.has_fault for each in (computer, computer.host) if each):
+            self._disturbed_at = now
+        is_due = self._must_wake() and now > self._disturbed_at + _BACKOFF_SECONDS
+        self._off_since = min(self._off_since, now) if is_due and not computer.machine.is_on else math.inf
+        if now - self._off_since > _WAKE_SECONDS:
+            self._report("rule 7", f"has been off for six minutes although {min(self.requests())} wants it")
+
+    def _must_wake(self) -> bool:
+        return bool(self.requests()) and not self.is_forbidden()
+
+
+class GuestJudge(_WakeJudge):
+    """Checks a node that runs on a host."""
+
+    def _must_wake(self) -> bool:
+        return super()._must_wake() and not self._household.judges[self._computer.host.name].is_forbidden()
+
+
+class StandaloneJudge(_WakeJudge):
+    """Checks a machine that is not a node."""
+
+    def __init__(self, household: Household, computer: Computer) -> None:
+        super().__init__(household, computer)
+        self._mounted_since: dict[str, float] = {}
+
+    @property
+    def accepts_pods(self) -> bool:
+        """Pods can use the machine whenever they can reach it."""
+        return self._computer.is_reachable
+
+    def sample(self) -> None:
+        super().sample()
+        self._wanted_since = {name: since for name, since in self._wanted_since.items() if name in self.requests()}
+        self._wanted_at_power_off &= self._wanted_since.keys()
+        self._mounted_since = {name: self._mounted_since.get(name, self._cluster.seconds) for name in self._mounts()}
+
+    def requests(self) -> set[str]:
+        guests = {guest.name: self._household.judges[guest.name] for guest in self._computer.guests}
+        wanted = {name for name, judge in guests.items() if judge.requests() and not judge.is_forbidden()}
+        return super().requests() | wanted
+
+    def _must_wake(self) -> bool:
+        """A guest's own judge checks that the guest comes up."""
+        return bool(super().requests()) and not self.is_forbidden()
+
+    def check_power_off_command(self) -> None:
+        """Check rules 4, 5 and 6."""
+        super().check_power_off_command()
+        computer, limit = self._computer, self._cluster.seconds - REACTION_SECONDS
+        if not computer.slot["activityCheck"] and not (computer.released_by_person or self._has_power_cut()):
+            self._report("rule 4", "got a power-off command although nothing can tell whether it is in use")
+        started = [
+            computer.foreign_guest_since,
+            *(each.appeared_at or 0 for each in computer.guests if each.machine.is_on),
+        ]
+        if any(at is not None and at < limit for at in started):
+            self._report("rule 5", "got a power-off command while a guest was running")
+        for name, node in self._mounts().items():
+            # A power cut waits only for the nodes that it powers off.
+            is_shed = node is not None and not (node.reclaimed or node.untested or node.has_fault)
+            is_overridden = (computer.forced_off and computer.ordered_off) or (self._has_power_cut() and not is_shed)
+            if self._mounted_since.get(name, math.inf) < limit and not is_overridden:
+                self._report("rule 6", f"got a power-off command while pod {name} had mounted its share")
+
+    def check_guests_at_stop(self) -> None:
+        """Check rule 5 again, because a power-off can take effect minutes after its command."""
+        computer = self._computer
+        if computer.has_power_off and any(each.machine.is_on and each.appeared_at is None for each in computer.guests):
+            self._report("rule 5", "powered off under a guest that a driver had started")
+
+    def _has_reason_to_be_on(self) -> bool:
+        computer = self._computer
+        has_shutdown = computer.slot["power"].keys() != {"startup"}
+        is_left_on = not (has_shutdown and computer.slot["activityCheck"])
+        return is_left_on or any(guest.machine.is_on for guest in computer.guests) or super()._has_reason_to_be_on()
+
+    def _is_request(self, pod: JsonObject) -> bool:
+        """Return whether the pod is on a node that can reach the machine."""
+        node = self._node_of(pod)
+        return "nodeName" in pod["spec"] and (node is None or node.is_reachable)
+
+    def _mounts(self) -> dict[str, Computer | None]:
+        """Return the node of each pod that has mounted the share."""
+        pods = (pod for pod in self._pods.values() if any("nfs" in each for each in pod["spec"].get("volumes", ())))
+        return {objects.name(pod): self._node_of(pod) for pod in pods if self._is_request(pod)}
+
+    def _node_of(self, pod: JsonObject) -> Computer | None:
+        """Return the pod's machine, or None if that has no slot."""
+        return next(
+            (each for each in self._household.machines if f"node-{each.name}" == pod["spec"].get("nodeName")), None
+        )
+
+    def _on_pod_change(self, pod: JsonObject, *, is_gone: bool) -> None:
+        name = objects.name(pod)
+        if is_gone or objects.is_finished_pod(pod):
+            self._pods.pop(name, None)
+        elif name in self._pods or objects.labels(pod).get("app") in self._computer.workloads:
+            self._pods[name] = pod
