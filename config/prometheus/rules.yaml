@@ -79,7 +79,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: The power device of machine {{ $labels.slot }} reports an unexpected state
-            description: The device's power state does not match the state of the node. Check the machine, and that spec.power of its slot refers to the right device.
+            description: The device's power state does not match the observed state. Check the machine, and that spec.power of its slot refers to the right device.
             runbook_url: docs/reference/reasons.md#powermismatch
         - alert: HomelabAutoscalerPowerFlapping
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="PowerFlapping"}) == 1
@@ -115,8 +115,8 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: Machine {{ $labels.slot }} stays on because its node is protected
-            description: The node is a control plane node or runs the operator. To allow powering it off, set allowControlPlane on its slot and in the Helm values.
+            summary: Machine {{ $labels.slot }} stays on because it is protected
+            description: It may run the control plane, the operator or other workloads. Run "homelab-autoscaler explain {{ $labels.slot }}" for the cause and the fix.
             runbook_url: docs/reference/reasons.md#protected
         - alert: HomelabAutoscalerInvalidSlot
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="InvalidSlot"}) == 1

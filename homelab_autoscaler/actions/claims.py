@@ -37,7 +37,7 @@ from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.standing_request import find_interrupted_claim
-from homelab_autoscaler.views.slot_summary import power_off_caveat
+from homelab_autoscaler.views.power_off import describe_power_off, why_stays_on
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -245,7 +245,8 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
         if released := find_owning_claim(entry for entry in claims if entry.active and not is_discard_request(entry)):
             _release_claim(actor, released, slot, outcome, force=force)
         elif force and _force_unclaimed_drain(client, target, claims):
-            outcome.messages.append(f"{target.name} will be powered off; pods that cannot be evicted are deleted")
+            pods = "" if target.spec.probe else "; pods that cannot be evicted are deleted"
+            outcome.messages.append(f"{target.name} will be powered off{pods}")
     if not outcome.messages:
         raise NotClaimedError(f"{target.name} has no active claim.")
     if slot:
@@ -295,6 +296,8 @@ def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome
         outcome.written = released
         outcome.messages.append(f"{subject} released; {slot_name} {result}")
         outcome.summary = f"{slot_name} is released, and {result}"
+    if slot and why_stays_on(slot):
+        return
     keep_off = f"run `homelab-autoscaler keep-off {slot_name}`"
     if not force:
         if need and need.is_certain:
@@ -307,8 +310,9 @@ def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome
     try:
         _request_force(actor.client, released, "true")
     except ApiError as error:
-        raise ActionError(f"{subject} is released, but its drain could not be forced: {error}") from error
-    outcome.messages.append(f"pods on {slot_name} that cannot be evicted are deleted")
+        raise ActionError(f"{subject} is released, but its shutdown could not be forced: {error}") from error
+    if not (slot and slot.spec.probe):
+        outcome.messages.append(f"pods on {slot_name} that cannot be evicted are deleted")
 
 
 def _end_request(actor: Actor, released: NodeClaim, need: Need | None, *, force: bool) -> None:
@@ -325,8 +329,8 @@ def _describe_result(slot: Node | None, need: Need | None, *, force: bool) -> st
     """Return what happens to a released machine, worded to follow its name."""
     if need and need.is_certain:
         return f"stays on for {need.description}"
-    unless = f", unless {need.description} needs it" if need else ""
-    return f"will be drained and powered off{power_off_caveat(slot, force=force) if slot else ''}{unless}"
+    unless = f", unless {need.description} needs it" if need and not (slot and why_stays_on(slot)) else ""
+    return f"will be {describe_power_off(slot, force=force) if slot else 'powered off'}{unless}"
 
 
 def _force_unclaimed_drain(client: Client, slot: Node, claims: list[NodeClaim]) -> bool:

@@ -25,6 +25,7 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.annotation_values import read_time
 from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.views.power_off import why_stays_on
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -84,7 +85,9 @@ def release(actor: Actor, slot: Node) -> Outcome:
     updated = claims.update_claim(actor, current, end, {names.ANNOTATION_POOL_CLAIM: None}).written
     if end > now:
         return Outcome([f"{slot.name} stays claimed until {actor.format_time(end)}, as before the pool was claimed"])
-    outcome = Outcome([f"{slot.name} is released, and will be powered off unless it is needed"], written=updated)
+    reason = why_stays_on(slot, by_user=False)
+    result = f"stays on, because {reason}" if reason else "will be powered off unless it is needed"
+    outcome = Outcome([f"{slot.name} is released, and {result}"], written=updated)
     outcome.warn(frozen_pool_warning(actor, slot))
     return outcome
 

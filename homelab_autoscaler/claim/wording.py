@@ -10,7 +10,7 @@ _NORMAL_ENDS: Final = frozenset({Reason.EMERGENCY_RECLAIM, Reason.SUPERSEDED, Re
 """The API stores these with the phase `failed`, although nothing went wrong."""
 _DESCRIPTIONS: Final[dict[str | None, str]] = {
     Reason.STARTUP_JOB_CREATED: "the power-on started",
-    Reason.MACHINE_READY: "the node can accept pods",
+    Reason.MACHINE_READY: "the machine became ready",
     Reason.MACHINE_ADOPTED: "the machine was already on",
     Reason.SUPERSEDED: "a newer claim took over the machine",
     Reason.SLOT_DELETED: "the slot was deleted",

@@ -150,7 +150,7 @@ class GroupReconciler:
         existing = find_condition(group.status.conditions, GroupCondition.MASS_FAILURE)
         if suspected is not None:
             message = (
-                f"{suspected.lost_count} of {suspected.ready_count} ready machines lost their heartbeat together, so "
+                f"{suspected.lost_count} of {suspected.ready_count} ready machines stopped responding together, so "
                 "automatic shutdowns are delayed. Check the network and the power supply"
             )
             if existing is None or existing.status != "True":

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, SlotCondition
 from homelab_autoscaler.doctor.finding import DoctorCheck
+from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -46,7 +47,7 @@ def condition_findings(state: DoctorState, check: DoctorCheck) -> list[Finding]:
     findings = []
     for condition_types, obj, subject, command in _reporting_objects(state):
         for entry in condition_types.abnormal(obj.status.conditions):
-            if _CHECK_BY_CONDITION.get(entry.type, DoctorCheck.CONDITIONS) is check:
+            if _CHECK_BY_CONDITION.get(entry.type, DoctorCheck.CONDITIONS) is check and entry.reason != LEFT_ON:
                 report = check.failed if condition_types.severity(entry) is Severity.PROBLEM else check.warning
                 fix = f"Run `homelab-autoscaler {command}`, and see docs/reference/reasons.md#{entry.type.lower()}."
                 findings.append(report(f"{entry.type}: {entry.message or entry.reason}", subject, fix=fix))

@@ -14,11 +14,13 @@ from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids, wake_on_lan_mac
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
+from homelab_autoscaler.phase.observation import observe_probe
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
 from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
+from homelab_autoscaler.views.power_off import why_stays_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,11 +63,16 @@ def check_power_control(state: DoctorState) -> Iterator[Finding]:
 def slots_to_ask(state: DoctorState) -> list[Node]:
     """Return the slots whose activity check can be tried, because their machines are on."""
     running = {node.name for node in state.nodes if not node.status_unknown}
-    return [slot for slot in state.slots if slot.spec.activity_check and slot.spec.kubernetes_node_name in running]
+    return [
+        slot
+        for slot in state.slots
+        if slot.spec.activity_check
+        and (slot.spec.kubernetes_node_name in running or observe_probe(slot.status.probe).is_running)
+    ]
 
 
 def check_activity(state: DoctorState) -> Iterator[Finding]:
-    """Report the answers of activity checks, and the machines that have an owner but no check."""
+    """Report the answers of activity checks, and the machines that need a check but have none."""
     check = DoctorCheck.ACTIVITY
     for slot, result in state.activity_probes:
         if result.activity in {Activity.IDLE, Activity.IN_USE}:
@@ -80,7 +87,13 @@ def check_activity(state: DoctorState) -> Iterator[Finding]:
     for slot in state.slots:
         key = f"{slot.namespace}/{slot.name}"
         schedules = [entry for entry in state.schedules or () if key in slot_of_scheduled_machine(entry)]
-        if slot.spec.activity_check is None and is_reclaimable(slot, schedules):
+        if why_stays_on(slot, by_user=False) and not why_stays_on(slot):
+            yield check.warning(
+                "The machine has no activity check, so only a user or a power cut powers it off.",
+                state.name_of(slot),
+                fix="Set spec.activityCheck of the slot.",
+            )
+        elif slot.spec.activity_check is None and is_reclaimable(slot, schedules):
             yield check.warning(
                 "The machine has killIfCommands but no activity check, so it can be powered off while it is in use.",
                 state.name_of(slot),

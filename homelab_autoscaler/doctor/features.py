@@ -106,6 +106,6 @@ def check_maintenance(state: DoctorState) -> Iterator[Finding]:
 
 def _machines(state: DoctorState, group: Group) -> Iterator[tuple[Node, CoreNode | None]]:
     nodes = {node.name: node for node in state.nodes}
-    for slot in state.slots:
+    for slot in state.node_slots:
         if (slot.namespace, slot.group) == (group.namespace, group.name):
             yield slot, nodes.get(slot.spec.kubernetes_node_name)

@@ -34,6 +34,7 @@ class DoctorCheck(StrEnum):
     JOB_PLACEMENT = "JobPlacement"
     BOOT_TIME = "BootTime"
     POWER_CONTROL = "PowerControl"
+    PROBES = "Probes"
     ACTIVITY = "ActivityCheck"
     SHARED_DEVICES = "SharedDevices"
     POWER_METERS = "PowerMeters"

@@ -31,7 +31,7 @@ def eviction_command(namespace: str, node_name: str) -> str:
 def check_longhorn(state: DoctorState) -> Iterator[Finding]:
     """Report the machines that have a replica or can get one. Without Longhorn, there are no findings."""
     findings = state.neighbours.skipped(_CHECK, LonghornReplica, LonghornNode)
-    findings += (finding for slot in state.slots for finding in _check_machine(state, slot))
+    findings += (finding for slot in state.node_slots for finding in _check_machine(state, slot))
     yield from findings
     if state.neighbours.view.all(LonghornNode) and not findings:
         yield _CHECK.passed("No machine in a pool has a Longhorn replica or allows replica scheduling.")

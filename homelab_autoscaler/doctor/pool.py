@@ -80,9 +80,9 @@ def check_node_names(state: DoctorState) -> Iterator[Finding]:
     """Check for slots whose node name differs from a registered node only by domain or letter case."""
     check = DoctorCheck.NODE_NAMES
     registered = {node.name for node in state.nodes}
-    referenced = {slot.spec.kubernetes_node_name for slot in state.slots}
+    referenced = {slot.spec.kubernetes_node_name for slot in state.node_slots}
     problems = []
-    for slot in state.slots:
+    for slot in state.node_slots:
         name = slot.spec.kubernetes_node_name
         similar = [other for other in registered - referenced if _short_hostname(other) == _short_hostname(name)]
         if name not in registered and similar:

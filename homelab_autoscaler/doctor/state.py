@@ -179,10 +179,15 @@ class DoctorState:
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
     neighbours: Neighbours = field(default_factory=Neighbours)
 
+    @property
+    def node_slots(self) -> list[Node]:
+        """The slots whose machines are Kubernetes nodes."""
+        return [slot for slot in self.slots if slot.spec.probe is None]
+
     def expected_rooms(self) -> Iterator[tuple[Node, Group, Room]]:
         """Yield each slot that has a Group, with the labels and taints that its node has when it is ready."""
         view = ClusterView({Group: self.groups, CoreNode: self.nodes})
-        for slot in self.slots:
+        for slot in self.node_slots:
             if group := view.group_of(slot):
                 yield slot, group, expected_room(slot, group, view.node_of(slot))
 
@@ -264,7 +269,11 @@ def read_kept_workloads(client: Client, groups: Sequence[Group], slots: Sequence
     """Return `DoctorState.workloads`. This makes no request unless a Node is kept."""
     pools = ClusterView({Group: groups})
     kept = [slot.spec.kubernetes_node_name for slot in slots if slot.keeps_node(pools.group_of(slot))]
-    pods = [pod for name in kept for pod in client.list(PodSummary, field_selector=f"spec.nodeName={name}").items]
+    pods = [
+        pod
+        for name in filter(None, kept)
+        for pod in client.list(PodSummary, field_selector=f"spec.nodeName={name}").items
+    ]
     return ClusterView({PodSummary: pods, DaemonSetSummary: client.list(DaemonSetSummary).items if kept else ()})
 
 

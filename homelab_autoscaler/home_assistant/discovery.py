@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import DisplayStatus, Node
 from homelab_autoscaler import package_version
 from homelab_autoscaler.home_assistant.devices import MAX_KEEP_OFF_HOURS, Switch
+from homelab_autoscaler.views.power_off import is_wake_only
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -167,6 +168,9 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
     if Switch.KEEP_OFF in device.switches:
         options = {**_HOURS_OPTIONS, "command_topic": topics.command(device.id, Switch.KEEP_OFF)}
         components[_KEEP_OFF_HOURS] = entity("number", _KEEP_OFF_HOURS, options)
+        if isinstance(target, Node) and is_wake_only(target):
+            components[Switch.KEEP_OFF] |= {"name": "Do not wake", "icon": "mdi:sleep"}
+            components[_KEEP_OFF_HOURS] |= {"name": "Do not wake for", "icon": "mdi:sleep"}
     if device.switches:
         options = {
             "name": "Last command",

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.lifecycle.power_on import is_power_off_demanded
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+LEFT_ON: Final = "LeftOn"
 
 
 def is_power_off_ordered(snapshot: SlotSnapshot) -> bool:

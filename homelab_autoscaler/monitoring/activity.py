@@ -94,7 +94,7 @@ class ActivityMetrics(Collector):
         )
         self.boot_seconds = Histogram(
             "homelab_autoscaler_boot_duration_seconds",
-            "Time from unsuspending the startup Job until the node can accept pods",
+            "Time from unsuspending the startup Job until the machine is ready",
             ("group",),
             registry=None,
             buckets=_BOOT_BUCKETS,

@@ -130,7 +130,7 @@ class Ejector:
             node = self._taint(node, "NoExecute", steps)
         conditions = (
             _progress_condition(ReclaimCondition.JOBS_STOPPED, job_pods, steps, timed_out=timed_out),
-            _cordoned_condition(node, steps),
+            *([] if snapshot.slot.spec.probe else [_cordoned_condition(node, steps)]),
             _progress_condition(ReclaimCondition.PODS_GONE, pods, steps, timed_out=timed_out),
         )
         return EjectProgress(done, timed_out, conditions)
@@ -176,7 +176,7 @@ class Ejector:
         if ReclaimCondition.JOBS_STOPPED not in fulfilled:
             job_pods = self._stop_job_pods(snapshot, steps)
             conditions.append(_progress_condition(ReclaimCondition.JOBS_STOPPED, job_pods, steps, timed_out=True))
-        if node is not None or ReclaimCondition.CORDONED not in fulfilled:
+        if node is not None or not (snapshot.slot.spec.probe or ReclaimCondition.CORDONED in fulfilled):
             conditions.append(_cordoned_condition(node, steps))
         if ReclaimCondition.PODS_GONE not in fulfilled:
             pods += self._attached_volumes(node, steps)

@@ -135,7 +135,7 @@ def _event_message(phase: MachinePhase, snapshot: ScheduleSnapshot, machine_text
     return {
         MachinePhase.PENDING: f"the schedule is waiting for the machine{waiting}",
         MachinePhase.ACTIVE: f"the schedule is active{until}",
-        MachinePhase.SHUTTING_DOWN: "the schedule is removing the machine from the cluster",
+        MachinePhase.SHUTTING_DOWN: "the schedule is releasing the machine",
         MachinePhase.INACTIVE: f"the schedule does not request the machine{'' if schedule.in_window else until}",
         MachinePhase.EMERGENCY_REMOVE: "the schedule stopped because the owner reclaimed the machine",
     }.get(phase, "")
@@ -294,7 +294,7 @@ def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str
         phase = MachinePhase.INACTIVE
     is_being_removed = snapshot.observed.exists and snapshot.machine.spec.slot_ref is None
     if phase is MachinePhase.TERMINATED and not is_being_removed:
-        return "the kill switch keeps the machine out of the cluster. To bring it back, set spec.killSwitch to false"
+        return "the kill switch keeps the machine out of service. To bring it back, set spec.killSwitch to false"
     if phase is MachinePhase.DISABLED:
         fields = " and ".join(snapshot.machine.spec.disabled_fields)
         return f"the schedule is disabled. To enable it, set {fields} to true"

@@ -16,7 +16,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_scheduled_machine,
 )
 from homelab_autoscaler.phase import find_owning_claim
-from homelab_autoscaler.phase.observation import Heartbeat
+from homelab_autoscaler.phase.observation import Heartbeat, Observation, observe
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.util.sorting import natural_key
 
@@ -42,7 +42,7 @@ class MachineObjects:
         claim: The owning claim if it is active, otherwise None.
         claims: All claims for the slot, including finished ones.
         duplicate_slots: The names of other slots that refer to the same node.
-        pod_count: Unfinished pods on the node, excluding DaemonSet pods. None if pods were not read.
+        pod_count: Unfinished pods on the node, excluding DaemonSet pods. None if there is no count.
         at: The time of the snapshot.
         unread: The kinds that the snapshot did not read.
     """
@@ -64,6 +64,16 @@ class MachineObjects:
     def has_read(self, *kinds: type[KubeObject]) -> bool:
         """Return whether the snapshot read all of these kinds."""
         return self.unread.isdisjoint(kinds)
+
+    @property
+    def observation(self) -> Observation:
+        """What the machine's node or probe shows."""
+        return observe(self.slot, self.node, self.group)
+
+    @property
+    def is_observable(self) -> bool:
+        """Whether the snapshot read what `observation` needs to tell on from off."""
+        return self.slot.spec.probe is not None or self.has_read(CoreNode)
 
     def slot_snapshot(self, settings: Settings) -> SlotSnapshot:
         """Return the objects as the controllers see them, without the node's heartbeat and identity check."""
@@ -130,7 +140,7 @@ def group_by_slot(snapshot: PoolSnapshot) -> list[MachineObjects]:
                 duplicate_slots=tuple(
                     other.name for other in slots_by_node[slot.spec.kubernetes_node_name] if other is not slot
                 ),
-                pod_count=None if Pod in snapshot.unread else pod_counts[node_name],
+                pod_count=None if Pod in snapshot.unread or not node_name else pod_counts[node_name],
                 at=snapshot.at,
                 unread=snapshot.unread,
             )

@@ -37,7 +37,7 @@ class Counts(JsonView):
 
     machines: int
     on: int | None
-    """Machines with a kubelet heartbeat."""
+    """Machines with a kubelet heartbeat or a successful probe."""
     off: int | None
     """Machines that are off with no sign to the contrary.
 
@@ -318,7 +318,7 @@ class Boot(JsonView):
     seconds: float | None
     """Null during the boot, or if the operator did not observe its start."""
     ready: bool | None
-    """Whether the boot resulted in a usable node. Null during the boot."""
+    """Whether the boot resulted in a usable machine. Null during the boot."""
 
 
 @dataclass(frozen=True, slots=True)

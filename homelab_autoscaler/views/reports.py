@@ -11,6 +11,7 @@ from homelab_api.conditions import Severity
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, SlotCondition, SlotPhase
+from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.sources import describe_requester
@@ -81,9 +82,11 @@ def _is_on(machine: MachineObjects, *, uncertain: bool) -> bool | None:
 
     A slot that needs a newer version of the operator counts as on, because this version leaves its machine as it is.
     """
-    if wording.kubelet_reports_status(machine.node) or machine.slot.spec.unsupported_reason:
+    if machine.observation.is_running or machine.slot.spec.unsupported_reason:
         return True
-    if machine.has_read(CoreNode) and machine.slot.status.phase is SlotPhase.OFF and not uncertain:
+    probe = machine.slot.status.probe
+    uncertain |= probe is not None and probe.state is ProbeState.NOT_ALLOWED
+    if machine.is_observable and machine.slot.status.phase is SlotPhase.OFF and not uncertain:
         return False
     return None
 

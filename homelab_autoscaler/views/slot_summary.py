@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import DisplayStatus, Group, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import (
@@ -27,8 +27,8 @@ from homelab_autoscaler.claim.sources import (
 from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
-from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -37,7 +37,6 @@ from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.util.time_zones import format_in_zone
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
@@ -77,7 +76,7 @@ _FIXED_REASONS = {
     DisplayStatus.SCALING_DOWN: "no longer needed by Cluster Autoscaler",
     DisplayStatus.KEPT_ON: "on without a claim; the shutdown is delayed",
     DisplayStatus.UNMANAGED: "not in a pool",
-    DisplayStatus.UNKNOWN: "no heartbeat, but the shutdown is not confirmed",
+    DisplayStatus.UNKNOWN: "not responding, but the shutdown is not confirmed",
 }
 
 
@@ -182,9 +181,9 @@ def _maintenance_note(maintenance: MaintenanceReport | None) -> str:
 def _describe_power(machine: MachineObjects, settings: Settings) -> str:
     if machine.slot.status.phase is None:
         return ""
-    if not machine.has_read(CoreNode):
+    if not machine.is_observable:
         return wording.KnownPower.UNKNOWN
-    if machine.slot.status.claim and not machine.has_read(NodeClaim):
+    if machine.slot.status.claim and not (machine.has_read(NodeClaim) or machine.slot.spec.probe):
         return wording.power_from_node(machine.node, powered_off=False)
     return wording.power_from_snapshot(with_reported_heartbeat(machine.slot_snapshot(settings)))
 
@@ -222,7 +221,7 @@ def _blocking_reason(machine: MachineObjects) -> str:
         condition = next((entry for entry in conditions if entry.type == condition_type), None)
         if condition is None:
             continue
-        if condition.reason == activity.IN_USE:
+        if condition.reason in {activity.IN_USE, LEFT_ON}:
             return condition.message
         freeze = find_active_freeze(machine.group, machine.at) if condition.reason == FreezeCause.FROZEN else None
         if freeze and freeze.until:  # The details are the same for all rows, and are shown with the pool.
@@ -256,22 +255,13 @@ def _describe_unfinished_job(machine: MachineObjects) -> str:
 
 
 def _not_ready_reason(machine: MachineObjects) -> str:
+    if machine.slot.spec.probe:
+        return machine.observation.unusable_reason or "finishing the startup"
     if not machine.has_read(CoreNode, Group):
         return "the node could not be read"
     if machine.node is None and machine.slot.status.display_status is DisplayStatus.BOOTING:
         return "waiting for the node to join the cluster"
-    readiness_taints = machine.group.spec.node_readiness_taints if machine.group else ()
-    return unusable_reason(machine.node, readiness_taints) or "the node can accept pods; finishing the startup"
-
-
-def power_off_caveat(slot: Node, *, force: bool = False) -> str:
-    """Return the words to append to a message that announces a power-off, or "" if the machine will get one."""
-    record = PowerOnRecord.read(slot)
-    has_owner = record is not None and (record.had_owner or record.state is PowerOnState.BY_OWNER)
-    may_be_missing = slot.status.display_status in {DisplayStatus.BOOTING, DisplayStatus.NOT_READY}
-    if has_owner and may_be_missing:
-        return " only if its kubelet is running, because it has an owner"
-    return " when it is not in use" if slot.spec.activity_check and not force else ""
+    return machine.observation.unusable_reason or "the node can accept pods; finishing the startup"
 
 
 def _describe_request(machine: MachineObjects) -> str:

@@ -116,7 +116,9 @@ DEFINITIONS: Final = (
         ("pool", "pools"),
         (
             PrinterColumn("Slots", ".status.slots", "Number of slots in the pool.", type="integer"),
-            PrinterColumn("On", ".status.on", "Machines with a kubelet heartbeat.", type="integer"),
+            PrinterColumn(
+                "On", ".status.on", "Machines with a kubelet heartbeat or a successful probe.", type="integer"
+            ),
             PrinterColumn("Off", ".status.off", "Machines without a kubelet heartbeat.", type="integer"),
             PrinterColumn("Target", ".status.target", "Number of requested machines.", type="integer"),
             PrinterColumn("Health", ".status.health", "Health of the pool."),

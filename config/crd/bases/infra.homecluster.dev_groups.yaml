@@ -999,7 +999,7 @@ spec:
     - name: 'On'
       type: integer
       jsonPath: .status.on
-      description: Machines with a kubelet heartbeat.
+      description: Machines with a kubelet heartbeat or a successful probe.
     - name: 'Off'
       type: integer
       jsonPath: .status.off

@@ -43,10 +43,13 @@ from homelab_autoscaler.cli.wait import (
     print_outcome,
     wait_seconds,
 )
+from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.views.machine import find_machine
+from homelab_autoscaler.views.power_off import why_stays_on
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -54,6 +57,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.cluster import Cluster
     from homelab_autoscaler.views.machine import MachineObjects
     from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+_LASTING_CONDITIONS = frozenset({SlotCondition.NEEDS_HUMAN, SlotCondition.INVALID_SLOT, SlotCondition.PROTECTED})
 
 MachinesArgument = Annotated[
     list[str] | None,
@@ -79,7 +84,7 @@ def claim(
     force: Annotated[
         bool, typer.Option("--force", help="Claim the machine even outside the windows of its schedule.")
     ] = False,
-    wait: Annotated[bool, typer.Option("--wait", help="Wait until the nodes are ready, and show progress.")] = False,
+    wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are ready, and show progress.")] = False,
     timeout: TimeoutOption = None,
     command: Annotated[list[str] | None, typer.Option(hidden=True)] = None,
     kubeconfig: KubeconfigOption = None,
@@ -251,6 +256,11 @@ def _release_pool_claim(cluster: Cluster, slot: Node) -> Goal | None:
 
 def _release_goal(slot: Node, released: KubeObject | None) -> Goal:
     """Return the goal that the machine is off, or that another claim has taken it over."""
+    if reason := why_stays_on(slot):
+        uid = released.uid if released else ""
+        state = f"released. It is not powered off, because {reason}"
+        goal = machine_goal(slot, "released", lambda machine: machine.claim is None or machine.claim.uid != uid)
+        return replace(goal, describe=lambda _: state)
 
     def is_reached(machine: MachineObjects) -> bool:
         current = machine.claim
@@ -281,7 +291,9 @@ def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal
     print_outcome(outcome)
     if slot is None:
         return None
-    return machine_goal(slot, "off", _is_off) if force else _release_goal(slot, outcome.written)
+    return (
+        machine_goal(slot, "off", _is_off) if force and not why_stays_on(slot) else _release_goal(slot, outcome.written)
+    )
 
 
 def _is_off(machine: MachineObjects) -> bool:
@@ -295,8 +307,14 @@ def _is_off(machine: MachineObjects) -> bool:
     status = machine.slot.status
     if status.display_status is DisplayStatus.RECLAIMED:
         raise CommandError("it is reclaimed, so it stays on")
+    if machine.observation.is_running and (reason := why_stays_on(machine.slot)):
+        raise CommandError(f"it stays on, because {reason}")
+    # Until the operator has seen a keep-off, the slot still has the conditions that a keep-off ends.
+    is_ordered_off = machine.observation.is_running and (machine.claim or find_keep_off(machine.slot, machine.at))
     for condition in (*status.conditions, *(machine.claim.status.conditions if machine.claim else ())):
-        if condition.type == SlotCondition.NEEDS_HUMAN and condition.status == "True":
+        if condition.status != "True" or (is_ordered_off and condition.reason in {LEFT_ON, PROBE_FAILED}):
+            continue
+        if condition.type in _LASTING_CONDITIONS or condition.reason == LEFT_ON:
             raise CommandError(condition.message)
     return status.display_status is DisplayStatus.OFF and not any(other.holds_machine for other in machine.claims)
 

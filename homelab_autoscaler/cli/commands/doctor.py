@@ -38,6 +38,7 @@ from homelab_autoscaler.doctor import (
     pool,
     rollouts,
     servers,
+    standalone,
     taints,
 )
 from homelab_autoscaler.doctor import cluster as installation
@@ -79,6 +80,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     taints.check_descheduler,
     devices.check_power_control,
     servers.check_power_servers,
+    standalone.check_probes,
     devices.check_activity,
     devices.check_shared_devices,
     devices.check_power_meters,

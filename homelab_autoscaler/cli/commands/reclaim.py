@@ -83,7 +83,8 @@ def reclaim(
         targets = _find_machines(cluster, machines, waits=seconds is not None)
         actor = actor_for(cluster)
         for target in targets:
-            typer.echo(_describe_pods(target.name, pods_to_delete(actor, target)), err=True)
+            if not (isinstance(target, Node) and target.spec.probe):
+                typer.echo(_describe_pods(target.name, pods_to_delete(actor, target)), err=True)
         if not yes:
             _confirm([target.name for target in targets])
 
@@ -94,7 +95,7 @@ def reclaim(
             print_outcome(outcome)
             if isinstance(target, ScheduledMachine):
                 return None
-            return machine_goal(target, "out of the cluster", partial(_is_emptied, cluster))
+            return machine_goal(target, "reclaimed", partial(_is_emptied, cluster))
 
         apply_to_each(cluster, targets, reclaim_target, seconds)
 

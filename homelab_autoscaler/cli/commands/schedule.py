@@ -165,9 +165,9 @@ def _print_schedule(
         reason_suffix = f": {reason}" if reason else ""
         console.print(f"Kept closed by an exception{reason_suffix}.")
     if machine.spec.kill_switch:
-        console.print("The machine stays out of the cluster, because spec.killSwitch is true.")
+        console.print("The machine stays out of service, because spec.killSwitch is true.")
     elif not machine.spec.is_enabled:
-        console.print(f"The machine stays out of the cluster, because {machine.spec.disabled_reason}.")
+        console.print(f"The machine stays out of service, because {machine.spec.disabled_reason}.")
     elif machine.spec.allows_claims_outside_windows:
         console.print("Outside the windows, the machine is on demand.")
 

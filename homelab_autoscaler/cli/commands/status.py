@@ -260,7 +260,7 @@ def _status_json(snapshot: PoolSnapshot) -> JsonObject:
             "name": slot.name,
             "namespace": slot.namespace,
             "pool": slot.group or None,
-            "node": slot.spec.kubernetes_node_name,
+            "node": slot.spec.kubernetes_node_name or None,
             "status": summary.status or None,
             "phase": summary.phase or None,
             "power": summary.power or None,

@@ -11,8 +11,10 @@ from rich.text import Text
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import DisplayStatus, Reason, SlotCondition
+from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
@@ -148,7 +150,7 @@ class PoweredOnMachine:
 
     Attributes:
         slot: The slot's name, or "" if no slot refers to the node any more.
-        node: The name of the Kubernetes node.
+        node: The name of the Kubernetes node, or "" for a standalone machine.
         power: `on`, or `maybe` if the power state is unconfirmed.
         reason: The evidence, as text for the user.
     """
@@ -175,7 +177,7 @@ def powered_on_table(machines: list[PoweredOnMachine]) -> RenderableType:
         return Text("The cluster reports no machine that is or may be on.")
     table = plain_table("NAME", "NODE", "POWER")
     for machine in machines:
-        table.add_row(*map(Text, (machine.slot or "-", machine.node, machine.power, machine.reason)))
+        table.add_row(*map(Text, (machine.slot or "-", machine.node or "-", machine.power, machine.reason)))
     return table
 
 
@@ -187,8 +189,9 @@ def _powered_on_slots(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
         committed = [claim for claim in machine.claims if claim.committed and claim.status.node_name]
         node_name = next((claim.status.node_name for claim in committed), None) or slot.spec.kubernetes_node_name
         node = nodes.get(node_name)
-        if wording.kubelet_reports_status(node):
-            yield PoweredOnMachine(slot.name, node_name, ON, _describe_running_node(node))
+        if observe(slot, node).is_running:
+            evidence = _describe_running_node(node) if node else "it responds to its probe"
+            yield PoweredOnMachine(slot.name, node_name, ON, evidence)
             continue
         # The operator does not manage a slot that it does not support, so it cannot know that the machine is off.
         reason = slot.spec.unsupported_reason or _reason_may_be_on(machine, node)
@@ -205,9 +208,10 @@ def _reason_may_be_on(machine: MachineObjects, node: CoreNode | None) -> str:
     if find_orphaned_shutdown(slot, claims, jobs) is not None:
         return "it was powered on for a claim that no longer exists, and no shutdown has been confirmed since"
     if any(entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in slot.status.conditions):
-        return "its last shutdown was not confirmed (PowerUnknown)"
+        return "no shutdown was confirmed (PowerUnknown)"
     if node is None:
-        return ""
+        is_probed = slot.status.probe is not None and slot.status.probe.state is not ProbeState.NOT_ALLOWED
+        return "it has not been probed" if slot.spec.probe and not is_probed else ""
     keeps_node = slot.keeps_node(machine.group)
     last_claim = slot.status.last_claim
     if keeps_node and (last_claim is None or last_claim.reason is not Reason.MACHINE_GONE):

@@ -61,7 +61,7 @@ _DEADLINE_SUSPENDED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
     True,
     "MachineAlreadyRunning",
-    "The machine was already running, so the claim has no deadline while the node is running.",
+    "The machine was already running, so the claim has no deadline while it stays on.",
 )
 _DEADLINE_PAUSED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
@@ -161,7 +161,7 @@ def _deadline_waived(snapshot: SlotSnapshot) -> Condition:
     problem = snapshot.observation.gate_blocker if snapshot.node else None
     fix = f"fix the node ({problem})" if problem else "check the slot's conditions and the operator's log"
     message = (
-        "The deadline has passed, but the machine has booted and may be running pods, so the operator keeps trying to "
+        "The deadline has passed, but the machine has booted and may be in use, so the operator keeps trying to "
         f"finish the startup. If this lasts, {fix}, or delete the claim to power the machine off."
     )
     return new_condition(ClaimCondition.NO_DEADLINE, True, "MachineAlreadyRunning", message)

@@ -25,6 +25,7 @@ from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window, cordon_extension_end, heartbeat_lost_at
 from homelab_autoscaler.claim.status import is_condition_true
+from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
@@ -92,8 +93,9 @@ def _update_observed_off_condition(deps: ControllerDependencies, snapshot: SlotS
     lost_at = heartbeat_lost_at(claim)
     condition_type = ClaimCondition.MACHINE_OBSERVED_OFF
     if is_lost is True and lost_at is None:
+        reason = "NoHeartbeat" if snapshot.node_name else PROBE_FAILED
         return deps.claim_status.set_conditions(
-            claim, new_condition(condition_type, True, "NoHeartbeat", wording.describe_power(snapshot))
+            claim, new_condition(condition_type, True, reason, wording.describe_power(snapshot))
         )
     if is_lost is False and lost_at is not None:
         return deps.claim_status.set_conditions(

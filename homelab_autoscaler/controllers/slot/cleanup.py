@@ -93,6 +93,8 @@ def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
 
 def record_local_storage(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report whether the node is kept while the machine is off, and store the evidence before a drain can remove it."""
+    if snapshot.slot.spec.probe:
+        return StepResult()
     finding, condition = deps.node_deleter.retention.assess(snapshot)
     if finding == LocalStorage.read(snapshot.slot):
         return StepResult(conditions=(condition,))

@@ -20,6 +20,7 @@ from homelab_autoscaler.lifecycle.guards.base import Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards.startup import CLAIM_NOT_ADMITTED
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.intent import IntentInput
+from homelab_autoscaler.lifecycle.standalone import why_left_on
 from homelab_autoscaler.phase import Operation, matching_rule, next_event
 from homelab_autoscaler.slot.freeze import FreezeCause
 
@@ -42,7 +43,7 @@ def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Step
 def _report_actions(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     assert snapshot.freeze is not None  # A dry run counts as a freeze.
     _, node_kept = deps.node_deleter.retention.assess(snapshot)
-    report, conditions = _Report(deps, _as_in_real_run(deps, snapshot)), [node_kept]
+    report, conditions = _Report(deps, _as_in_real_run(deps, snapshot)), [node_kept] if snapshot.node_name else []
     if actions := [f"would {action}" for action in report.actions()]:
         message = "; ".join([*actions, snapshot.freeze.message])
         conditions.append(new_condition(SlotCondition.WAITING, True, FreezeCause.DRY_RUN, message))
@@ -70,7 +71,8 @@ class _Report:
         self.recheck_times: list[datetime | None] = [snapshot.settle_until()]
         self._deps, self._snapshot = deps, snapshot
         self._machine = f"machine {snapshot.slot.name}"
-        self._power_off_warning = f" and may then power off {self._machine}" if snapshot.may_be_running else ""
+        may_power_off = snapshot.may_be_running and not why_left_on(snapshot)
+        self._power_off_warning = f" and may then power off {self._machine}" if may_power_off else ""
 
     def actions(self) -> Iterator[str]:
         """Yield phrases that follow "would"."""
@@ -83,13 +85,15 @@ class _Report:
         if (operation := matching_rule(snapshot.decision_input()).operation) is not None:
             yield self._describe_operation(operation)
         elif claim is not None and claim.is_starting_up and not intents:
-            yield f"check that {self._machine} can accept pods for claim {claim.name}"
+            yield f"check that {self._machine} is ready for claim {claim.name}"
 
     def _describe_reclaim(self) -> Iterator[str]:
         snapshot = self._snapshot
         # `reclaim` is None if the owner's request is on the node and has no NodeReclaim yet.
         if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim):
-            if reason := self._deps.protection.removal_reason(snapshot.node_name, snapshot.node, snapshot.slot):
+            if not snapshot.node_name:
+                yield f"leave {self._machine} to its owner"
+            elif reason := self._deps.protection.removal_reason(snapshot.node_name, snapshot.node, snapshot.slot):
                 yield f"remove no pods from the reclaimed {self._machine}, because {reason}"
             else:
                 yield f"remove the pods from {self._machine}, which its owner has reclaimed"

@@ -6,7 +6,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, SlotCondition, WakeOnDemand
 from homelab_autoscaler.lifecycle import events, missing_kubelet
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.standalone import is_power_off_ordered, why_left_on
+from homelab_autoscaler.lifecycle.standalone import LEFT_ON, is_power_off_ordered, why_left_on
 from homelab_autoscaler.slot.machine_addresses import find_node_at_address
 
 
@@ -21,7 +21,7 @@ def unprobed(inputs: GuardInput) -> Blocked | None:
 def left_on(inputs: GuardInput) -> Blocked | None:
     """A machine without a shutdown stays on. So does a standalone machine or a host without an activity check."""
     message = why_left_on(inputs.snapshot)
-    return Blocked("LeftOn", message, effect=Effect.CANCEL) if message else None
+    return Blocked(LEFT_ON, message, effect=Effect.CANCEL) if message else None
 
 
 def address_of_node(inputs: GuardInput) -> Blocked | None:

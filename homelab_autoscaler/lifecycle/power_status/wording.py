@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
+from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.phase.observation import Heartbeat
 
@@ -85,11 +86,12 @@ def kubelet_reports_status(node: CoreNode | None) -> bool:
 
 def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
     """Return the power state based on the Node, the heartbeat and the slot's shutdown history."""
-    if snapshot.power is PowerState.ON:
-        return KnownPower.ON
     if snapshot.is_running:
-        return KnownPower.NOT_READY
+        return KnownPower.ON if snapshot.power is PowerState.ON else KnownPower.NOT_READY
     if snapshot.slot.spec.probe is not None:
+        status = snapshot.slot.status.probe
+        if status is None or status.state is ProbeState.NOT_ALLOWED:
+            return KnownPower.UNKNOWN
         return (
             KnownPower.NO_RESPONSE
             if snapshot.owning_claim or missing_kubelet.is_reported(snapshot.slot)

@@ -50,7 +50,7 @@ def locked(error: LockHeldError) -> Condition:
 def mass_failure_suspected(until: datetime) -> Condition:
     """Return the condition for shutdowns that are delayed by a suspected mass failure."""
     message = (
-        "many machines of the pool lost their heartbeat together, which may be a network outage. Automatic shutdowns "
+        "many machines of the pool stopped responding together, which may be a network outage. Automatic shutdowns "
         f"are delayed until {format_time(until)}, or until half of the machines are back"
     )
     return new_condition(SlotCondition.WAITING, True, "MassFailure", message)

@@ -403,7 +403,7 @@ def _status_refs(snapshot: SlotSnapshot, claim: NodeClaim) -> MachineRefs:
 def _claim_condition(snapshot: SlotSnapshot, owning_claim: NodeClaim) -> Condition:
     """Return the MachineReady condition for the slot's owning claim."""
     if not owning_claim.wants_machine:
-        text = f"claim {owning_claim.name} has ended, so the machine is being removed from the cluster"
+        text = f"claim {owning_claim.name} has ended, so the machine is being released"
         return _machine_ready(False, MachineReason.NO_MACHINE, text)
     if owning_claim.phase is not ClaimPhase.READY:
         return _machine_ready(

@@ -50,7 +50,10 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
         Line("Freeze", snapshot.freeze.message if snapshot.freeze else ""),
         Line("Schedule", schedule_text),
         Line("Power", f"{wording.power_from_snapshot(shown)}: {wording.describe_power(shown)}"),
-        Line("Accepts pods", "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}"),
+        Line(
+            "Accepts pods" if snapshot.node_name else "Usable",
+            "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}",
+        ),
         Line("Rule", f"{rule.name}: {rule.title}"),
         Line("Operation due", _describe_next_operation(snapshot, settings)),
         Line("Needs shutdown", "yes" if snapshot.has_pending_shutdown else ""),

@@ -15,9 +15,12 @@ from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.handover import find_successor_request
 from homelab_autoscaler.lifecycle.intent import IntentInput
+from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.views.power_off import describe_power_off
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -36,11 +39,11 @@ def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: dateti
     state = OperatorState(SlotSchedules(states), intent_table(states))
     inputs = GuardInput(Operation.SHUTDOWN_NODE, expired, settings, state, claim.uid)
     # No shutdown is due while the machine is still starting, but one will be due by the time of the expiry.
-    blocked = next(all_blockers(inputs, assume_due=True), None)
-    if blocked is None:
-        return "The claim expires, and the machine is drained and powered off."
-    if blocked.reason == activity.CHECKING.reason:
-        return "The claim expires, and the machine is drained and powered off when it is not in use."
+    blockers = all_blockers(inputs, assume_due=True)
+    blocked = next((entry for entry in blockers if entry.reason != PROBE_FAILED), None)
+    if blocked is None or blocked.reason in {activity.CHECKING.reason, LEFT_ON}:
+        outcome = describe_power_off(snapshot.slot, force=blocked is None, by_user=False)
+        return f"The claim expires, and the machine is {outcome}."
     if request := find_successor_request(IntentInput(expired, settings, state)):
         if request.source is WAKE_ON_DEMAND:
             return f"The claim expires. The machine stays on for as long as a pod needs it. {stored_need(claim)}"

@@ -9,6 +9,7 @@ from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.models import Deadline
+from homelab_autoscaler.views.power_off import describe_power_off
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.views.ups import ups_report
 
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Group
+    from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.views.models import MaintenanceReport
 
@@ -37,8 +38,10 @@ def pool_conditions(group: Group | None) -> list[Condition]:
     return [entry for entry in conditions if entry.type in _POOL_CONDITIONS]
 
 
-def describe_requesters(group: Group | None) -> str:
+def describe_requesters(slot: Node, group: Group | None) -> str:
     """Return who may request a machine of the pool, as the subject of a sentence."""
+    if slot.spec.probe:
+        return f"{'a pod that needs it, ' if group and group.spec.wake_on_demand else ''}a schedule or a user"
     if group is None or group.spec.wake_on_demand is None:
         return "Cluster Autoscaler, a schedule or a user"
     if group.uses_cluster_autoscaler:
@@ -64,7 +67,8 @@ def pool_deadlines(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None
     if (ups := ups_report(snapshot.group)) and ups.next_change and not snapshot.is_reclaimed:
         yield ups.next_change
     if (idle := idle_report(snapshot.owning_claim, snapshot.group)) and idle.release_at:
-        yield Deadline(idle.release_at, "If it is still idle, it is drained and powered off.")
+        outcome = describe_power_off(snapshot.slot, force=True, by_user=False)
+        yield Deadline(idle.release_at, f"If it is still idle, it is {outcome}.")
     for namespace, until in backoff_ends(snapshot.slot, snapshot.now).items():
         yield Deadline(until, f"The backoff ends for pods of namespace {namespace} that woke it and did not run.")
     if maintenance is not None and maintenance.next_at:

@@ -11,6 +11,7 @@ from homelab_api.v2alpha1 import Group, Node, PowerState
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
+from homelab_autoscaler.lifecycle.snapshot_readers import node_name_of_slot
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.demand import reported_trigger
@@ -92,7 +93,7 @@ def explain_pod(
     verdict = WakePlanner(view, reported_trigger(groups), settings, now).explain(pod)
     waits = RolloutPlanner(view, reported_trigger(groups), settings, now).plan().waits
     wait = next((wait for wait in waits if any(other.uid == pod.uid for other in wait.rollout.pods)), None)
-    bound = (slot for slot in view.all(Node) if slot.spec.kubernetes_node_name == pod.state.node_name)
+    bound = (slot for slot in view.all(Node) if pod.state.node_name in node_name_of_slot(slot))
     slot = verdict.slot or next(bound, None)
     actions = [Action(f"Show the state of machine {slot.name}", commands.own("explain", slot.name))] if slot else []
     is_off = slot is not None and slot.status.power_state is PowerState.OFF

@@ -59,12 +59,13 @@ from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 from homelab_autoscaler.ups.state import resume_annotation
+from homelab_autoscaler.views.explain import standalone
 from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
 from homelab_autoscaler.views.explain.expiry import describe_expiry
 from homelab_autoscaler.views.explain.features import describe_requesters, pool_conditions, pool_deadlines, pool_outlook
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
-from homelab_autoscaler.views.slot_summary import power_off_caveat
+from homelab_autoscaler.views.power_off import power_off_caveat, why_stays_on
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
 
@@ -157,21 +158,21 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
     predicates = {
         DisplayStatus.OFF: f"is off because {unclaimed}.",
         DisplayStatus.PENDING: (
-            f"is claimed and was already on. {not_ready or 'The operator is checking that its node can accept pods.'}"
+            f"is claimed and was already on. {not_ready or 'The operator is checking that it is ready.'}"
             if is_on or found_machine_running(snapshot)
             else f"is waiting to be powered on because {requested}. {blocker}"
         ),
         DisplayStatus.BOOTING: f"is booting because {requested}. {_describe_boot(snapshot)}",
         DisplayStatus.READY: f"is on and ready because {requested}.",
         DisplayStatus.CORDONED: f"is on because {requested}. Its node is cordoned, so it accepts no new pods.",
-        DisplayStatus.NOT_READY: f"is claimed, but its node is no longer ready. {not_ready}",
+        DisplayStatus.NOT_READY: f"is claimed, but is no longer ready. {not_ready}",
         DisplayStatus.SCALING_DOWN: "is being scaled down because Cluster Autoscaler no longer needs its node.",
         DisplayStatus.DRAINING: f"is being drained because {unclaimed}.",
         DisplayStatus.POWERING_OFF: f"is being powered off because {unclaimed}.",
         DisplayStatus.KEPT_ON: f"stays on although {unclaimed}. {blocker}",
-        DisplayStatus.RECLAIMED: f"is out of the cluster because its owner has reclaimed it{reclaim_reason}.",
+        DisplayStatus.RECLAIMED: f"is not available because its owner has reclaimed it{reclaim_reason}.",
         DisplayStatus.UNMANAGED: f"is not managed by the operator. {sentence(config_error)}",
-        DisplayStatus.UNKNOWN: f"may be on or off. It has no heartbeat, and no shutdown was confirmed. {blocker}",
+        DisplayStatus.UNKNOWN: f"may be on or off. It does not respond, and no shutdown was confirmed. {blocker}",
     }
     if wait := activity.reported_wait(snapshot.slot):
         predicates[DisplayStatus.READY] = f"stays on although no pod needs it. {sentence(wait.message)}"
@@ -194,7 +195,8 @@ def _why_unclaimed(snapshot: SlotSnapshot) -> str:
 def _describe_boot(snapshot: SlotSnapshot) -> str:
     if snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP):
         return "Its startup Job has not finished yet."
-    return sentence(snapshot.unusable_reason or "") if snapshot.node else "Its node has not joined the cluster yet."
+    is_missing = snapshot.node_name and snapshot.node is None
+    return "Its node has not joined the cluster yet." if is_missing else sentence(snapshot.unusable_reason or "")
 
 
 def _next_step_for_owner(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
@@ -227,7 +229,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     if freeze is not None and freeze.cause is FreezeCause.DRY_RUN:
         return "The operator runs in dry-run mode, so it does not power any machine on or off."
     if freeze is not None:
-        return "The pool is frozen, so no machine in it is drained or powered on or off until the freeze ends."
+        return "The pool is frozen, so no machine in it is powered on or off until the freeze ends."
     if snapshot.slot.deleting:
         return "The slot is being deleted. It disappears once the machine is off."
     if _is_job_stuck(snapshot):
@@ -235,7 +237,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     is_claimed = claim is not None and claim.wants_machine
     if not is_claimed and find_claim_to_renew(snapshot.slot, snapshot.claims):
         return "A user has claimed it without an end, so the operator keeps claiming it until you run `unclaim`."
-    stays_off = f"It stays off until {describe_requesters(snapshot.group)} claims it."
+    stays_off = f"It stays off until {describe_requesters(snapshot.slot, snapshot.group)} claims it."
     stays_off += " If you power it on, it stays on." if find_interrupted_claim(snapshot.slot, snapshot.claims) else ""
     powers_on = "The operator powers it on."
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
@@ -248,7 +250,9 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     elif closed_schedule is not None:
         stays_off = sentence(closed_schedule.explanation)
     stays_on = _describe_end_of_claim(snapshot)
-    becomes_ready = "It becomes Ready as soon as its node can accept pods."
+    becomes_ready = (
+        f"It becomes Ready as soon as its {'node can accept pods' if snapshot.node_name else 'probes succeed'}."
+    )
     is_running = snapshot.power is PowerState.ON or found_machine_running(snapshot)
     return {
         DisplayStatus.OFF: stays_off,
@@ -280,6 +284,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
         DisplayStatus.RECLAIMED: "The operator does not power it on or off until it is returned.",
         DisplayStatus.UNMANAGED: "The operator does not power it on or off until you correct the configuration.",
         DisplayStatus.UNKNOWN: "Its power state stays unknown until its node is Ready or a shutdown succeeds.",
+        **standalone.next_steps(snapshot, stays_on),
     }[status]
 
 
@@ -299,7 +304,7 @@ def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
         stays_on = "It stays on until its claim is released. If the claim fails, the operator claims it again."
     elif claim is not None and is_released_when_idle(claim, snapshot.group):
         stays_on = "It stays on until no pod has needed it for the pool's idleTimeout."
-    elif claim is not None and not source_of(claim).protects_from_scale_down:
+    elif claim is not None and snapshot.node_name and not source_of(claim).protects_from_scale_down:
         stays_on = "It stays on until Cluster Autoscaler scales it down or you release its claim."
     return stays_on
 
@@ -315,7 +320,7 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
         status is DisplayStatus.PENDING and snapshot.power is PowerState.OFF
     )
     if is_booting and claim is not None and claim.spec.deadline_at:
-        yield Deadline(claim.spec.deadline_at, "The claim fails if the node is not ready by then.")
+        yield Deadline(claim.spec.deadline_at, "The claim fails if the machine is not ready by then.")
     if claim is not None and (extended_until := cordon_extension_end(claim, snapshot.node, snapshot.now)):
         yield Deadline(extended_until, "The claim expires even if the node is still cordoned.")
     elif claim is not None and claim.wants_machine and claim.spec.expires_at and not snapshot.unsupported_spec:
@@ -354,6 +359,7 @@ def _actions(
     if status in {DisplayStatus.RECLAIMED, DisplayStatus.UNMANAGED}:
         return
     yield from _claim_actions(snapshot, status, commands, closed_schedule)
+    yield from standalone.actions(snapshot, status, commands)
     if activity.reported_wait(slot):
         # With `suggest`, the web UI would replace this with its release button, which does not force.
         yield Action("Power it off anyway, which can lose unsaved work", commands.own("unclaim", slot.name, "--force"))
@@ -367,6 +373,8 @@ def _claim_actions(
     slot, claim = snapshot.slot, snapshot.owning_claim
     if snapshot.keep_off:
         yield commands.suggest("Allow claims again", "keep-off", slot.name, "--undo")
+    elif claim is not None and claim.wants_machine and why_stays_on(slot):
+        yield commands.suggest("Release the claim, which leaves the machine on", "unclaim", slot.name)
     elif claim is not None and claim.wants_machine:
         release = f"Release the claim, which powers off the machine{power_off_caveat(slot)}, unless it is needed"
         yield commands.suggest(release, "unclaim", slot.name)
@@ -423,12 +431,13 @@ def _claim_action(
     if snapshot.slot.spec.paused:
         patch = commands.kubectl_on("patch", snapshot.slot, "--type=merge", "-p", '{"spec":{"paused":false}}')
         return Action("Allow claims again", patch)
+    claim = snapshot.owning_claim
     if status in {DisplayStatus.OFF, DisplayStatus.UNKNOWN}:
         description = "Power the machine on"
-    elif status is DisplayStatus.KEPT_ON and snapshot.owning_claim is None:
+    elif status is DisplayStatus.KEPT_ON and (claim is None or (snapshot.slot.spec.probe and not claim.active)):
         description = "Keep the machine on"
     elif Takeover(snapshot.slot, snapshot.claims).allows(MANUAL):
-        description = "Stop the drain and keep the machine on"
+        description = "Cancel the shutdown and keep the machine on"
     else:
         description = "Claim the machine again after it has been powered off"
     if closed_schedule is None:

@@ -11,6 +11,7 @@ import structlog
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import abbreviate
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.runtime import ApiError
@@ -22,6 +23,7 @@ from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.web.controls.table import Control, NotOffered, Offer
+from homelab_autoscaler.web.controls.targets import ScheduleTarget
 from homelab_autoscaler.web.visibility import RequestError, not_found, visible_namespace
 
 if TYPE_CHECKING:
@@ -96,7 +98,9 @@ class ActionRunner:
                 target = self._authorize(call, self._find(call))
                 offer = _require_offer(call, target)
                 stays_on = self._warn_of_need(call, offer)
-                return Preview(target, offer, None if stays_on else self._preview_pods(call.user, offer), stays_on)
+                slot = target.slot if isinstance(target, ScheduleTarget) else target.obj
+                removes_none = stays_on or (isinstance(slot, Node) and slot.spec.probe)
+                return Preview(target, offer, None if removes_none else self._preview_pods(call.user, offer), stays_on)
         except _FAILURES as error:
             raise _as_request_error(error) from error
 

@@ -21,7 +21,7 @@ from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.views.slot_summary import power_off_caveat
+from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
 from homelab_autoscaler.web.controls.bodies import (
     ActionBody,
     ClaimBody,
@@ -123,12 +123,14 @@ _RECLAIMED: Final = (
     "Its pods are deleted with a grace period of one second, ignoring PodDisruptionBudgets."
 )
 _ENDS_WITH_WINDOW: Final = " The claim ends earlier if the window of the machine's schedule closes."
-_RETURNED: Final = "The machine can be used by the cluster again."
+_RETURNED: Final = "The machine can be claimed again."
 _NOT_RECLAIMED: Final = NotOffered("is not reclaimed")
 _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
 
 
-def _describe_shutdown(slot: Node | None) -> str:
+def _describe_shutdown(slot: Node | None, *, by_user: bool = True) -> str:
+    if slot and slot.spec.probe:
+        return f"The machine is {describe_power_off(slot, by_user=by_user)}."
     caveat = power_off_caveat(slot) if slot else ""
     return f"The machine is drained, which respects PodDisruptionBudgets, and then powered off{caveat}."
 
@@ -155,15 +157,16 @@ def _offer_claim(machine: MachineTarget) -> Offer | NotOffered:
     claim, schedule = machine.claim, machine.schedule
     if schedule and schedule.obj.spec.allows_claims_outside_windows:
         schedule = None  # It neither forbids nor ends a user's claim.
+    afterwards = describe_power_off(machine.obj, by_user=False)
     # "Until released" replaces the claim of a manual power-on, so that case needs the checks of a new claim.
     if claim and source_of(claim) is MANUAL and machine.objects.reclaim is None:
-        effect = "The machine's claim gets a new end. After that, the machine is powered off."
+        effect = f"The machine's claim gets a new end. After that, the machine is {afterwards}."
         return Offer("Keep on", effect + (_ENDS_WITH_WINDOW if schedule and not ignores_schedule(claim) else ""))
     if obstacle := _claim_obstacle(machine):
         return NotOffered(obstacle)
     is_off = machine.obj.status.display_status in {None, DisplayStatus.OFF, DisplayStatus.UNKNOWN}
     is_closed = schedule is not None and not schedule.state.is_open
-    effect = "The machine stays on until its claim ends. Then it is drained and powered off."
+    effect = f"The machine stays on until its claim ends. Then it is {afterwards}."
     effect += _ENDS_WITH_WINDOW if schedule and not is_closed else ""
     effect += " It is no longer kept off." if machine.keep_off else ""
     return Offer("Power on" if is_off else "Keep on", effect, force=is_closed, is_primary=is_off)
@@ -181,7 +184,10 @@ def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
     slot, claim = machine.obj, machine.claim
     if claim is not None:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, ends. {_describe_shutdown(slot)}"
-        effect += " It stays on if its schedule, wake on demand or Cluster Autoscaler needs it."
+        if why_stays_on(slot):
+            return Offer("Release", effect)
+        others = " or a pod" if slot.spec.probe else ", wake on demand or Cluster Autoscaler"
+        effect += f" It stays on if its schedule{others} needs it."
         return Offer(
             "Power off (release)",
             effect,
@@ -199,7 +205,11 @@ def _offer_keep_off(machine: MachineTarget) -> Offer | NotOffered:
         return NotOffered("is being deleted")
     label = "Change the keep-off" if machine.keep_off else "Keep off"
     effect = "No pod, schedule or other source can power the machine on until the keep-off ends."
-    if machine.claim is None and activity.reported_wait(machine.obj) is None:
+    if why_stays_on(machine.obj):
+        return Offer(label if machine.keep_off else "Do not wake", effect)
+    if machine.obj.spec.probe and machine.obj.status.display_status is DisplayStatus.KEPT_ON and not machine.keep_off:
+        label = "Power off (keep off)"  # There is no claim to release.
+    elif machine.claim is None and activity.reported_wait(machine.obj) is None:
         return Offer(label, effect)
     return Offer(label, f"{_describe_shutdown(machine.obj)} {effect}", lambda actor: pods_to_evict(actor, machine.obj))
 
@@ -218,6 +228,8 @@ def _offer_reclaim(machine: MachineTarget) -> Offer | NotOffered:
         return _ALREADY_RECLAIMED
     if machine.obj.deleting:
         return NotOffered("is being deleted")
+    if machine.obj.spec.probe:
+        return Offer("Reclaim", "The operator does not power the machine on or off until it is returned.")
     return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, machine.obj))
 
 
@@ -294,12 +306,14 @@ def _offer_skip(schedule: ScheduleTarget) -> Offer | NotOffered:
         return _offer_closing(schedule, "Skip this window", "The open window closes now.")
     if schedule.obj.spec.allows_claims_outside_windows:
         return Offer("Skip the next window", "The machine stays on demand during the next window.")
-    return Offer("Skip the next window", "The machine does not join the cluster in the next window.")
+    return Offer("Skip the next window", "The schedule does not request the machine in the next window.")
 
 
 def _offer_closing(schedule: ScheduleTarget, label: str, effect: str) -> Offer:
     unless = " It stays on if a pod or a claim needs it." if schedule.obj.spec.allows_claims_outside_windows else ""
-    return Offer(label, f"{effect} {_describe_shutdown(schedule.slot)}{unless}", _scheduled_pods(schedule))
+    return Offer(
+        label, f"{effect} {_describe_shutdown(schedule.slot, by_user=False)}{unless}", _scheduled_pods(schedule)
+    )
 
 
 def _offer_follow(schedule: ScheduleTarget) -> Offer | NotOffered:

@@ -35,7 +35,7 @@ def slots_with_machine_gone(cluster, claims):
 
 @pytest.mark.slow
 def test_mass_failure_is_reported_and_clears_when_half_of_machines_return(cluster, outage_claims):
-    assert "3 of 4 ready machines lost their heartbeat together" in mass_failure_condition(cluster).message
+    assert "3 of 4 ready machines stopped responding together" in mass_failure_condition(cluster).message
     assert cluster.reasons("pool").count("MassFailure") == 1
     for name in SLOT_NAMES[1:3]:
         cluster.call_in_loop(cluster.simulated_machine(name).press_button)

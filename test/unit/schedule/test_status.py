@@ -188,7 +188,7 @@ STATES = {
     "kill switch": (
         {"spec": KILLED},
         *("Terminated KillSwitchActivated", "False KillSwitch", "True KillSwitchActivated"),
-        "the kill switch keeps the machine out of the cluster. To bring it back, set spec.killSwitch to false",
+        "the kill switch keeps the machine out of service. To bring it back, set spec.killSwitch to false",
     ),
     "unreadable": (
         {"schedule": INVALID_ZONE},

@@ -33,7 +33,7 @@ spec:
           jsonPath: '.status.slots'
           name: Slots
           type: integer
-        - description: 'Machines with a kubelet heartbeat.'
+        - description: 'Machines with a kubelet heartbeat or a successful probe.'
           jsonPath: '.status.on'
           name: 'On'
           type: integer

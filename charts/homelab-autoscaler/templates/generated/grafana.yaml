@@ -1403,7 +1403,7 @@ data:
           "id": 32,
           "type": "timeseries",
           "title": "Boot duration",
-          "description": "`homelab_autoscaler_boot_duration_seconds`: Time from unsuspending the startup Job until the node can accept pods.",
+          "description": "`homelab_autoscaler_boot_duration_seconds`: Time from unsuspending the startup Job until the machine is ready.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"

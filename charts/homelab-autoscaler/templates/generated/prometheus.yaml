@@ -112,7 +112,7 @@ spec:
             severity: warning
         - alert: HomelabAutoscalerPowerMismatch
           annotations:
-            description: 'The device''s power state does not match the state of the node. Check the machine, and that spec.power of its slot refers to the right device.'
+            description: 'The device''s power state does not match the observed state. Check the machine, and that spec.power of its slot refers to the right device.'
             runbook_url: 'docs/reference/reasons.md#powermismatch'
             summary: 'The power device of machine {{ "{{" }} $labels.slot }} reports an unexpected state'
           expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="PowerMismatch"}) == 1'
@@ -153,9 +153,9 @@ spec:
             severity: warning
         - alert: HomelabAutoscalerProtected
           annotations:
-            description: 'The node is a control plane node or runs the operator. To allow powering it off, set allowControlPlane on its slot and in the Helm values.'
+            description: 'It may run the control plane, the operator or other workloads. Run "homelab-autoscaler explain {{ "{{" }} $labels.slot }}" for the cause and the fix.'
             runbook_url: 'docs/reference/reasons.md#protected'
-            summary: 'Machine {{ "{{" }} $labels.slot }} stays on because its node is protected'
+            summary: 'Machine {{ "{{" }} $labels.slot }} stays on because it is protected'
           expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="Protected"}) == 1'
           for: '5m'
           labels:

@@ -1,0 +1,38 @@
+"""Describes what happens to a machine when its claim ends, in the same words for all views and actions."""
+
+from __future__ import annotations
+
+from homelab_api.v2alpha1 import DisplayStatus, Node
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+
+
+def is_wake_only(slot: Node) -> bool:
+    """Return whether the operator powers the machine on, but never off."""
+    return slot.spec.probe is not None and not slot.spec.has_shutdown
+
+
+def why_stays_on(slot: Node, *, by_user: bool = True) -> str:
+    """Return why no power-off follows a claim, or "". `by_user` is false for an expiry or a schedule."""
+    if is_wake_only(slot):
+        return "its slot has no shutdown"
+    has_no_check = slot.spec.probe is not None and slot.spec.activity_check is None
+    return "its slot has no activity check" if has_no_check and not by_user else ""
+
+
+def describe_power_off(slot: Node, *, force: bool = False, by_user: bool = True) -> str:
+    """Return the words after "the machine is", such as "drained and powered off when it is not in use"."""
+    if reason := why_stays_on(slot, by_user=by_user):
+        return f"left on, because {reason}"
+    return f"{'' if slot.spec.probe else 'drained and '}powered off{power_off_caveat(slot, force=force)}"
+
+
+def power_off_caveat(slot: Node, *, force: bool = False) -> str:
+    """Return the words to append to a message that announces a power-off, or "" if the machine will get one."""
+    record, probe = PowerOnRecord.read(slot), slot.status.probe
+    has_owner = record is not None and (record.had_owner or record.state is PowerOnState.BY_OWNER)
+    may_be_missing = slot.status.display_status in {DisplayStatus.BOOTING, DisplayStatus.NOT_READY}
+    if has_owner and may_be_missing:
+        return " only if its kubelet is running, because it has an owner"
+    if probe and not probe.state.is_up and slot.status.display_status is DisplayStatus.NOT_READY:
+        return " only if it responds to its probe again"
+    return " when it is not in use" if slot.spec.activity_check and not force else ""

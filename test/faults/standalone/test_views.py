@@ -1,0 +1,307 @@
+"""What users see of a standalone machine in each of its states, and what their actions do."""
+
+import json
+import re
+from dataclasses import replace
+from datetime import timedelta
+from html import unescape
+
+import pytest
+from virtual.cli import run_cli
+from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.dry_run import restart_and_read_dry_run
+from virtual.metrics import MetricsProbe
+from virtual.ups import LOW_BATTERY, UPS_SPEC
+
+from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.cli.commands.doctor import run_checks
+from homelab_autoscaler.doctor.redaction import ReportRedactor
+from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
+from homelab_autoscaler.home_assistant.commands import Command, CommandRunner
+from homelab_autoscaler.home_assistant.devices import DeviceReader, Switch
+from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
+from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.views.detail import MachineDetailReader
+from homelab_autoscaler.views.machine import find_machine
+from homelab_autoscaler.views.snapshot import read_pool_snapshot
+from homelab_autoscaler.web.controls.table import CONTROLS, Offer
+from homelab_autoscaler.web.controls.targets import MachineTarget
+from homelab_autoscaler.web.rendering import render
+from homelab_autoscaler.web.source import DataStatus
+
+pytestmark = pytest.mark.faults
+
+NODE_WORDS = re.compile(
+    r"(?i)\bnode\b|kubelet|heartbeat|drain(?!ing\b)|cordon|accepts? (new )?pods|\d pods?|its pods|evict|the cluster"
+    r"|Cluster Autoscaler|DisruptionBudget"
+)
+"""The phase `draining` is part of the API."""
+TARGET = {"host": "m.lan", "port": 22}
+CHECKED = {"probe": {"tcpSocket": TARGET, "readiness": {"httpGet": TARGET}}}
+NO_CHECK = {"activityCheck": None}
+WAKE_ONLY = {"activityCheck": None, "shutdownPodSpec": None}
+
+
+@pytest.fixture
+def cluster():
+    with VirtualCluster() as cluster:
+        cluster.start()
+        yield cluster
+
+
+def pool_snapshot(cluster):
+    reclaims = tuple(cluster.client.list(NodeReclaim).items)
+    return replace(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock), reclaims=reclaims, unread=frozenset())
+
+
+def web_detail(cluster, name="m"):
+    snapshot = pool_snapshot(cluster)
+    reader = MachineDetailReader(cluster.client, cluster.clock, cluster.settings, ScheduleStateCache(), ())
+    return reader.read(find_machine(snapshot, NAMESPACE, name), snapshot)
+
+
+def web_offers(cluster):
+    machine = MachineTarget.of(find_machine(pool_snapshot(cluster), NAMESPACE, "m"), ScheduleStateCache())
+    targets = (machine, machine.schedule)
+    offers = [control.offer(one) for one in targets for control in CONTROLS if isinstance(one, control.target)]
+    return [offer for offer in offers if isinstance(offer, Offer)]
+
+
+def device(cluster):
+    return DeviceReader(cluster.settings, set(Switch)).read(pool_snapshot(cluster))["machine_lab_m"]
+
+
+def doctor(cluster, name="m"):
+    findings = run_checks(read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,))))
+    return [f"{one.status} {one.check} {one.message} {one.fix}" for one in findings if name in one.subject.split(", ")]
+
+
+def surfaces(cluster):
+    """Return the lines that users see, by where they see them."""
+    objects = [cluster.slot(), *cluster.claims(), cluster.get(NodeReclaim, "m"), cluster.scheduled_machine()]
+    statuses = [obj.status for obj in objects if obj]
+    page = render("machine", "page", web_detail(cluster), [], DataStatus(None, (), ()), cluster.time.now(), None)
+    page = page.replace(render("shared", "legend"), "")
+    tables = "".join(run_cli(cluster, f"status {flags}") for flags in ("", "-o wide", "--on"))
+    return {
+        "status": [" ".join(line.split()) for line in tables.splitlines() if line.startswith("m ")],
+        "explain": run_cli(cluster, "explain m -v").splitlines(),
+        "doctor": doctor(cluster),
+        "page": unescape(re.sub("<[^>]+>", "", str(page))).splitlines(),
+        "menu": [f"{offer.label}: {offer.effect}" for offer in web_offers(cluster)],
+        "Home Assistant": [f"{key}={value}" for key, value in device(cluster).sensors.items()],
+        "conditions": [f"{one.type} {one.reason}: {one.message}" for status in statuses for one in status.conditions],
+        "messages": [getattr(status, "message", "") for status in statuses],
+        "events": [f"{event.reason}: {event.message}" for event in cluster.reported if event.name != "pool"],
+    }
+
+
+def forbid_probes(cluster):
+    cluster.assembly = replace(cluster.assembly, prober=None)
+    cluster.restart()
+
+
+EVENTS = {
+    "silence": lambda cluster: cluster.prober.silent.add("m"),
+    "break service": lambda cluster: cluster.prober.not_ready.add("m"),
+    "use": lambda cluster: setattr(cluster.scripts.use["m"], "program", "smbd"),
+    "press button": VirtualCluster.press_power_button,
+    "add schedule": VirtualCluster.apply_schedule,
+    "add UPS": lambda cluster: cluster.apply_group(ups=UPS_SPEC),
+    "cut power": lambda cluster: cluster.ups.report(LOW_BATTERY),
+    "forbid probes": forbid_probes,
+    "dry run": restart_and_read_dry_run,
+}
+ON = "claim m --wait"
+EXPIRED = ["claim m --for 2m", 150]
+
+# The slot, the steps (seconds, an event or a command), and what users must see afterwards.
+STATES = {
+    "off": (CHECKED, [], ["status: m Off Off", "running=False", "stays off until a schedule or a user", "SKIP Probes"]),
+    "booting": (
+        CHECKED,
+        ["claim m --for 1h", 15],
+        ["Booting NoResponse .* does not respond", "as soon as its probes succeed", "expires, .* powered off when"],
+    ),
+    "ready": (
+        CHECKED,
+        [ON],
+        ["m is ready", "m - on it responds", "running=True", "Without a claim, it is powered off", "PASS Probes"],
+    ),
+    "off again": (
+        CHECKED,
+        [ON, "unclaim m --wait"],
+        ["will be powered off when it is not in use", "output: .* m is off"],
+    ),
+    "readiness fails": (
+        CHECKED,
+        [ON, "break service", 30],
+        ["NotReady On .* HTTP status 503", "running=True", "FAIL Probes"],
+    ),
+    "found not ready": (
+        CHECKED,
+        ["break service", "press button", 130, "claim m", 10],
+        ["was already on", "FAIL Probes"],
+    ),
+    "silent": (CHECKED, [ON, "silence", 20], ["running=None", "never causes a power-off", "FAIL Probes"]),
+    "released while silent": (
+        CHECKED,
+        [ON, "silence", 20, "unclaim m --wait", 30],
+        ["off only if it responds", "Error: m is not off", "m - maybe"],
+    ),
+    "in use": (CHECKED, ["use", *EXPIRED], ["KeptOn On .* in use: smbd", "unclaim m --force"]),
+    "forced": (
+        CHECKED,
+        [ON, "use", "unclaim m --timeout 30s", "unclaim m --force --wait"],
+        ["timed out .* in use: smbd", "output: .* m is off"],
+    ),
+    "powered on manually": (CHECKED, ["press button", 130], ["explain: .* at least until .*09:12", "keep-off m --for"]),
+    "no check, claimed": (
+        NO_CHECK,
+        ["claim m --for 1h --wait"],
+        ["Only a user or a power cut", "expires, .* left on", "WARN ActivityCheck"],
+    ),
+    "no check": (
+        NO_CHECK,
+        [*EXPIRED, "unclaim m"],
+        ["Only a user or a power cut", "keep-off m --for", "menu: Power off", "running=True"],
+    ),
+    "no check, pool released": (
+        NO_CHECK,
+        ["claim --pool pool --wait", "unclaim --pool pool --wait"],
+        ["released, and stays on", "m is not off"],
+    ),
+    "no check, released": (NO_CHECK, [ON, "unclaim m --wait"], ["output: .* m is off"]),
+    "kept off": (NO_CHECK, [*EXPIRED, "keep-off m --wait"], ["output: .* m is off", "off because it is kept off"]),
+    "wake-only, claimed": (WAKE_ONLY, ["claim m --for 1h --wait"], ["never powers it off", "menu: Release"]),
+    "wake-only": (
+        WAKE_ONLY,
+        [ON, "unclaim m --force --wait", 10],
+        ["will be left on", "m is released", "never powers it off"],
+    ),
+    "wake-only, kept off": (
+        WAKE_ONLY,
+        [ON, "keep-off m --wait", 10],
+        ["only prevents a power-on", "Error: m is not off"],
+    ),
+    "wake-only, asleep": (WAKE_ONLY, [*EXPIRED, "press button", 100], ["m Off Off", "running=False"]),
+    "failed boot": (CHECKED, ["silence", "claim m --for 1h", 700], ["may be on or off", "running=None", "FAIL Probes"]),
+    "failed service": (
+        CHECKED,
+        ["break service", "claim m --for 1h", 700],
+        ["KeptOn On", "Keep the machine on", "FAIL Probes"],
+    ),
+    "failed service, kept off": (
+        CHECKED,
+        ["break service", "claim m --for 1h", 700, "keep-off m --wait"],
+        ["output: .* m is off"],
+    ),
+    "frozen": (CHECKED, [ON, "freeze pool --for 1h", "unclaim m", 5], ["KeptOn On", "The freeze ends"]),
+    "power cut": (NO_CHECK, ["add UPS", ON, "cut power", 100], ["is off because .* power cut"]),
+    "reclaimed": (CHECKED, [ON, "reclaim m --yes --wait"], ["output: .* m is reclaimed", "running=True"]),
+    "returned": (CHECKED, [ON, "reclaim m --yes --wait", "return m --wait"], ["back in its pool"]),
+    "not allowed": (
+        CHECKED,
+        [ON, "forbid probes", 5, "keep-off m --wait"],
+        ["Error: m is not off", "m Unmanaged Unknown", "m - maybe", "running=None", "FAIL Probes .*probes.allowed"],
+    ),
+    "window open": (NO_CHECK, ["add schedule", 400], ["Skip this window: .* left on"]),
+    "window closed": (NO_CHECK, ["add schedule", 1300], ["Only a user or a power cut"]),
+    "window closed in use": (CHECKED, ["use", "add schedule", 1300], ["in use: smbd"]),
+    "dry run, booting": (CHECKED, ["claim m", 15, "dry run"], ["would check that machine m is ready"]),
+    "dry run, reclaimed": (CHECKED, [ON, "dry run", "reclaim m --yes", 5], ["would leave machine m to its owner"]),
+}
+IN_CI = {"ready", "released while silent", "no check", "wake-only"}
+
+
+@pytest.mark.parametrize(
+    "state",
+    [pytest.param(state, marks=pytest.mark.slow if state in IN_CI else pytest.mark.exhaustive) for state in STATES],
+)
+def test_all_surfaces_describe_the_state_without_a_node(cluster, state):
+    slot, steps, expected = STATES[state]
+    cluster.add_standalone_machine(slot=slot)
+    cluster.create_pod("pending", node="")
+    metrics = MetricsProbe(cluster)
+    printed = []
+    for step in (2, *steps):
+        if isinstance(step, int):
+            cluster.run(step)
+        elif step in EVENTS:
+            EVENTS[step](cluster)
+        else:
+            printed += [line for line in run_cli(cluster, step).splitlines() if not step.startswith("freeze")]
+    lines = [f"{name}: {line}" for name, lines in ({"output": printed} | surfaces(cluster)).items() for line in lines]
+    assert not "\n".join(filter(NODE_WORDS.search, lines))
+    for pattern in expected:
+        assert re.search(pattern, "\n".join(lines)), "\n".join(lines)
+    if slot is WAKE_ONLY:
+        assert not re.search("Power (it )?off|doctor: (WARN|FAIL)", "\n".join(lines))
+        assert {key.split()[-1] for key in metrics["slot_condition"]} <= {
+            "Ready",
+            "Observed",
+            "Usable",
+            "Waiting",
+            "Autoscaler",
+        }
+        assert not metrics["slot_in_use_since_timestamp_seconds"]
+        assert DEDUPE_SECONDS_BY_REASON.keys().isdisjoint(cluster.reasons())
+        assert "Keep off" not in str(device_messages(Topics("home", "ha", "uid"), device(cluster), None))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("commands", [[(Switch.KEEP_OFF, b"ON")], [(Switch.KEEP_ON, b"ON"), (Switch.KEEP_ON, b"OFF")]])
+def test_home_assistant_powers_off_unclaimed_machine_without_check(cluster, commands):
+    cluster.add_standalone_machine(slot=NO_CHECK)
+    cluster.press_power_button()
+    cluster.run(130)
+    runner = CommandRunner(Actor(cluster.client, cluster.clock), timedelta(hours=1))
+    for switch, payload in commands:
+        result = runner.run(
+            Command.parse(device(cluster), switch, payload, retained=False, received_at=cluster.seconds)
+        )
+        assert result.startswith("Done")
+        assert not NODE_WORDS.search(result)
+        cluster.run(5)
+    cluster.run(60)
+    assert (cluster.commands()[-1], device(cluster).sensors["running"]) == ("off", False)
+
+
+@pytest.mark.exhaustive
+def test_machine_that_is_left_on_uses_energy(cluster):
+    cluster.add_standalone_machine(slot=WAKE_ONLY)
+    run_cli(cluster, "claim m --for 2m")
+    cluster.run(720)
+    assert web_detail(cluster).machine.energy.today.on_hours == pytest.approx(0.2, abs=0.02)
+    assert "lab/m" in run_cli(cluster, "uninstall-check")
+
+
+@pytest.mark.slow
+def test_two_slots_without_node_name_are_not_duplicates(cluster):
+    cluster.add_standalone_machine()
+    cluster.add_standalone_machine("other")
+    cluster.create_pod("pending", node="")
+    cluster.run(2)
+    assert web_detail(cluster).machine.free
+    assert [entry["node"] for entry in json.loads(run_cli(cluster, "status -o json"))["machines"]] == [None, None]
+    assert json.loads(run_cli(cluster, "explain pod/pending -o json"))["machine"] is None
+
+
+@pytest.mark.slow
+def test_doctor_reports_address_of_a_node(cluster):
+    cluster.add_standalone_machine(slot={"probe": {"tcpSocket": TARGET, "aliases": ["host"]}})
+    assert "FAIL Probes The address belongs to node host" in str(doctor(cluster))
+
+
+def test_report_keeps_address_of_probe_and_masks_its_path():
+    handler = {"httpGet": TARGET | {"path": "/health/s3cr3t"}}
+    slot = {
+        "spec": {"probe": handler | {"readiness": handler}},
+        "status": {"probe": {"message": "m.lan/health/s3cr3t"}},
+    }
+    redactor = ReportRedactor()
+    text = str(redactor.clean(redactor.mask_fields(slot)))
+    assert "m.lan" in text
+    assert "s3cr3t" not in text
