@@ -40,6 +40,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.claim.sources import ClaimSource
     from homelab_autoscaler.settings import Settings
 
+MOUNTED: Final = "Mounted"
+MOUNTS_UNKNOWN: Final = "MountsUnknown"
+"""With `MOUNTED`, the reasons of a shutdown that waits for mounts."""
 _LONGEST_SUSPEND_DELAY: Final = timedelta(minutes=4)
 """From a suspend command until the heartbeat has expired."""
 
@@ -223,7 +226,8 @@ class Takeover:
     @property
     def shutdown_ids(self) -> list[str]:
         """The values that identify an unfinished shutdown, so that forcing it cannot affect a later one."""
-        due_since = self._activity.due_since
+        waits = (entry for entry in self.slot.status.conditions if entry.reason in {MOUNTED, MOUNTS_UNKNOWN})
+        due_since = self._activity.due_since or next((entry.last_transition_time for entry in waits), None)
         has_begun = self._record.in_progress or (self._is_running and self.refused_at is not None)
         return ([format_time(due_since)] if due_since else []) + ([self._record.job_name] if has_begun else [])
 

@@ -41,6 +41,7 @@ from homelab_autoscaler.runtime.cache import CacheNotStartedError
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
@@ -119,10 +120,10 @@ class GroupReconciler:
             status["lastScaleAt"] = format_time(self._deps.clock.now())
             direction = "up" if target > previous_target else "down"
             status["lastScaleAction"] = f"{direction}: {previous_target} → {target}"
-        changes = [*self._pool_conditions(group, slots, claims), *self._freeze_conditions(group, active_freeze)]
+        changes = [*self._pool_conditions(group, slots), *self._freeze_conditions(group, active_freeze)]
         changes.insert(0, _ready_condition(group, slots, changes))
         merged = merge_conditions(group.status.conditions, changes, self._deps.clock.now())
-        if not group.uses_cluster_autoscaler:
+        if not group.uses_cluster_autoscaler or is_standalone_pool(slots):
             merged = without_conditions(merged, *_AUTOSCALER_CONDITIONS)
         elif self._deps.options.autoscaler_calls is None:
             merged = without_conditions(merged, GroupCondition.AUTOSCALER_CONNECTED)
@@ -132,12 +133,12 @@ class GroupReconciler:
             status["observedGeneration"] = group.metadata.generation
         write_group_status(self._deps, group, status)
 
-    def _pool_conditions(self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim]) -> list[Condition]:
+    def _pool_conditions(self, group: Group, slots: Sequence[Node]) -> list[Condition]:
         # Reports whether Cluster Autoscaler still calls the provider. None if the provider is disabled.
         autoscaler_calls = self._deps.options.autoscaler_calls
         return [
             *_capacity_conditions(group, slots),
-            *self._mass_failure_conditions(group, claims),
+            *self._mass_failure_conditions(group, pool_claims(node_slots(slots), self._deps.cached.claims)),
             *(autoscaler_calls.conditions(group.status.conditions) if autoscaler_calls is not None else []),
             *self._startup_taint_conditions(group),
             *self._denial_conditions(group),

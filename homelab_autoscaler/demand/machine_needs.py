@@ -13,6 +13,7 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.usage import BlockingPod, is_workload
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.machine_addresses import hosts_of
+from homelab_autoscaler.slot.pending_shutdown import find_orphaned_shutdown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -117,7 +118,9 @@ class MachineNeeds:
         if node is not None and any(taint.key == _OUT_OF_SERVICE for taint in node.spec.taints):
             return True
         slots = view.slots_for_node(node_name)
-        return bool(slots) and not any(claim.holds_machine for slot in slots for claim in view.claims_of(slot))
+        is_claimed = any(claim.holds_machine for slot in slots for claim in view.claims_of(slot))
+        is_orphaned = any(find_orphaned_shutdown(slot, view.claims_of(slot), ()) for slot in slots)
+        return bool(slots) and not (is_claimed or is_orphaned)
 
     def of_slot(self, slot: Node) -> Sequence[MachineNeed]:
         """Return the needs of all pods for the machine, oldest pod first. They may not be current."""

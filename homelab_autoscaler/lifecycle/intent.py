@@ -112,7 +112,7 @@ class SourceState:
         return False
 
     def pool_claims(self, _slot: Node, /) -> Sequence[NodeClaim]:
-        """Return the claims of all slots in the slot's pool."""
+        """Return the claims of the slot's pool, without those of standalone machines."""
         return ()
 
     def other_slots_for_node(self, _slot: Node, /) -> Sequence[Node]:

@@ -73,7 +73,7 @@ def _has_adoption_ended(snapshot: SlotSnapshot, record: StandingRequest, operato
     claim, group = snapshot.owning_claim, snapshot.group
     named_claim = next(entry for entry in snapshot.claims if entry.uid == record.claim_uid)
     is_replaced = claim is not None and claim.active and _replaces_adoption(claim, named_claim)
-    ends_when_idle = group is not None and not group.uses_cluster_autoscaler
+    ends_when_idle = not snapshot.node_name or (group is not None and not group.uses_cluster_autoscaler)
     return is_replaced or ends_when_idle or snapshot.is_reclaimed or bool(operator.schedule_objection(snapshot, None))
 
 

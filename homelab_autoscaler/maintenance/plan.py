@@ -141,6 +141,8 @@ def next_wake(snapshot: SlotSnapshot, settings: Settings) -> NextWake | None:
     group, claim = snapshot.group, snapshot.owning_claim
     if group is None or group.spec.maintenance is None or snapshot.is_running or (claim and claim.active):
         return None
+    if not snapshot.node_name:
+        return None
     spec, record = group.spec.maintenance, current_record(snapshot)
     off_since = snapshot.now if record.was_on else record.off_since
     due_at = max(filter(None, (off_since + spec.after_off, _retry_at(snapshot, record, spec))))
@@ -173,7 +175,8 @@ def expiry_to_set(snapshot: SlotSnapshot) -> datetime | None:
 def _is_at_max_size(snapshots: Sequence[SlotSnapshot]) -> bool:
     """Return whether the pool, given as all its slots, may not get another machine."""
     max_size = snapshots[0].group.spec.max_size if snapshots and snapshots[0].group else None
-    return max_size is not None and sum(any(map(is_in_target, entry.claims)) for entry in snapshots) >= max_size
+    size = sum(any(map(is_in_target, entry.claims)) for entry in snapshots if entry.node_name)
+    return max_size is not None and size >= max_size
 
 
 def validate_maintenance(spec: Maintenance) -> list[FieldError]:

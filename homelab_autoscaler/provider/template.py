@@ -19,6 +19,7 @@ from homelab_autoscaler.slot.expected_metadata import (
     permanent_taints,
     remembered_nodes,
 )
+from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
@@ -75,6 +76,7 @@ def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
         group: The pool's Group.
         slots: The pool's slots. An empty pool gets no warning, because it cannot scale anyway.
     """
+    slots = node_slots(slots)
     _, allocatable = _capacity_and_allocatable(group, slots, ())
     missing = [name for name in ("cpu", "memory") if not parse_quantity(allocatable[name])]
     if not missing or not slots or not group.uses_cluster_autoscaler:

@@ -21,6 +21,7 @@ from homelab_autoscaler.slot.depends_on import describe_cycle
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.keep_off import KeepOff, unreadable_keep_off
 from homelab_autoscaler.slot.node_protection import NodeProtection
+from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, conflicting_taints, describe_hidden_taints
 from homelab_autoscaler.webhook.rejection import reject
 from homelab_autoscaler.webhook.scheduled_machines import new_causes
@@ -329,9 +330,10 @@ class GroupValidator:
 
     def _warnings(self, group: Group, slots: Sequence[Node]) -> Iterable[str]:
         yield from _taint_warnings(slots, group)
-        if slots and group.spec.min_size > len(slots):
+        if slots and group.spec.min_size > (size := len(node_slots(slots))):
+            kind = "slots" if size == len(slots) else "slots for nodes"
             yield (
-                f"spec.minSize is {group.spec.min_size}, but the pool has only {len(slots)} slots. Add slots, or lower "
+                f"spec.minSize is {group.spec.min_size}, but the pool has only {size} {kind}. Add slots, or lower "
                 "spec.minSize"
             )
         thresholds = {

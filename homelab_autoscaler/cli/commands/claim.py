@@ -48,6 +48,7 @@ from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.slot.keep_off import find_keep_off
+from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.power_off import why_stays_on
 
@@ -161,7 +162,9 @@ def _list_pool(cluster: Cluster, name: str) -> list[Node]:
     slots = [slot for slot in cluster.client.list(Node, group.namespace).items if slot.group == name]
     if not slots:
         raise CommandError(f'pool "{name}" has no machines. Run `{cluster.command("init")}` to add one.')
-    return slots
+    if is_standalone_pool(slots):
+        raise CommandError(f'pool "{name}" has only standalone machines. Use their names, such as {slots[0].name}.')
+    return node_slots(slots)
 
 
 def _parse_expiry(duration: str | None, until: str | None, now: datetime) -> datetime | None:

@@ -36,6 +36,7 @@ from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
     pool_claims,
 )
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.slot.node_slots import node_slots
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -131,7 +132,7 @@ def _mass_failure_delay_end(
     The delay also applies after most of them have recovered, because the others may only be slower to come back.
     """
     slots = cached.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
-    claims = pool_claims(slots, cached.claims)
+    claims = pool_claims(node_slots(slots), cached.claims)
     # Delayed claims fail one at a time, in the order of their UIDs.
     lost_uids = sorted(other.uid for other in claims if other.phase is ClaimPhase.READY and heartbeat_lost_at(other))
     position = lost_uids.index(claim.uid) if claim.uid in lost_uids else 0

@@ -20,6 +20,7 @@ from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, retry_delay
 from homelab_autoscaler.lifecycle.events import DRY_RUN
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
+from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 if TYPE_CHECKING:
@@ -66,7 +67,7 @@ class RolloutReconciler:
         deps = self._deps
         if wait := self._throttle.begin():
             return Result(requeue_after=wait)
-        kept = [slot for slot in deps.cached.slots.list() if self.keeps_node(slot)]
+        kept = [slot for slot in node_slots(deps.cached.slots.list()) if self.keeps_node(slot)]
         delays: list[float] = []
         for slot in deps.cached.slots.list():
             if _has_record(slot) and not self.keeps_node(slot):  # The record would become outdated.

@@ -25,7 +25,7 @@ def update_record(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepR
     """Store the maintenance record. Remove it if the pool has no maintenance, because it would become outdated."""
     if snapshot.group is None or snapshot.slot.deleting:
         return CONTINUE
-    record = current_record(snapshot) if snapshot.group.spec.maintenance else None
+    record = current_record(snapshot) if snapshot.group.spec.maintenance and snapshot.node_name else None
     if not patch_slot_records(
         deps.client, deps.recorder, snapshot.slot, MaintenanceRecord.changes(snapshot.slot, record)
     ):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.claim.takeover import MOUNTED, MOUNTS_UNKNOWN
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on, shed_drain_timeout
 
@@ -26,12 +27,10 @@ def mounted(inputs: GuardInput) -> Blocked | None:
     until = inputs.after(inputs.settings.retry_interval)
     if pods is None:
         message = "the operator cannot read the pods and volumes, so a share may be mounted. If this lasts, run"
-        return Blocked("PodsUnknown", f"{message} `homelab-autoscaler doctor`. {force}", until, Effect.CANCEL)
+        return Blocked(MOUNTS_UNKNOWN, f"{message} `homelab-autoscaler doctor`. {force}", until, Effect.CANCEL)
     if not pods:
         return None
-    return Blocked(
-        "Mounted", f"the machine stays on while pod {pods[0]} mounts its share. {force}", until, Effect.CANCEL
-    )
+    return Blocked(MOUNTED, f"the machine stays on while pod {pods[0]} mounts its share. {force}", until, Effect.CANCEL)
 
 
 def _wait_for_shed_nodes(inputs: GuardInput) -> Blocked | None:
@@ -51,5 +50,5 @@ def _wait_for_shed_nodes(inputs: GuardInput) -> Blocked | None:
             wait += 2 * node.power_cut.drain_timeout + timedelta(seconds=settings.power_off_wait)  # Pods, then volumes.
         if abs(snapshot.now - status.since) < wait:
             message = f"the machine is powered off after {node.slot.name}, which mounts its share"
-            return Blocked("Mounted", message, inputs.after(settings.ups_poll))
+            return Blocked(MOUNTED, message, inputs.after(settings.ups_poll))
     return None

@@ -21,6 +21,7 @@ from homelab_autoscaler.slot.device_conflicts import (
     find_former_conflict,
     index_by_device,
 )
+from homelab_autoscaler.slot.node_slots import node_slots
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -105,7 +106,8 @@ class RunningOperatorState(OperatorState):
 
     def pool_claims(self, slot: Node, /) -> Sequence[NodeClaim]:
         """Read the pool's claims from the cache."""
-        return pool_claims(self._deps.cached.slots_of_pool(slot.namespace, slot.group), self._deps.cached.claims)
+        cached = self._deps.cached
+        return pool_claims(node_slots(cached.slots_of_pool(slot.namespace, slot.group)), cached.claims)
 
     def other_slots_for_node(self, slot: Node, /) -> Sequence[Node]:
         """Look the Node name up in the cache."""

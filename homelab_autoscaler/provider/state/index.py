@@ -19,12 +19,14 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.lifecycle.snapshot_readers import node_name_of_slot
 from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.provider.state.store import ObjectKey, OverlayStore, WatchPosition, key_of
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.runtime.client.objects import is_older
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_index_keys, find_device_conflicts
 from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request, read_reclaim_request
 
 if TYPE_CHECKING:
@@ -84,7 +86,7 @@ class PoolIndex:
         self.slots: OverlayStore[Node] = OverlayStore(
             {
                 "group": _slot_group,
-                "node": lambda slot: [slot.spec.kubernetes_node_name],
+                "node": lambda slot: list(node_name_of_slot(slot)),
                 INDEX_POWER_DEVICE: device_index_keys,
             }
         )
@@ -184,8 +186,12 @@ class PoolIndex:
         return indexed if indexed.metadata.resource_version == metadata.get("resourceVersion") else None
 
     def slots_of(self, group: ObjectKey) -> list[Node]:
-        """Return the slots that have the group's label, sorted by name."""
-        return list(self.slots.by_index("group", group))
+        """Return the slots that have the group's label, sorted by name and without standalone machines."""
+        return node_slots(self.slots.by_index("group", group))
+
+    def is_standalone_pool(self, group: ObjectKey) -> bool:
+        """Return whether the group has only standalone machines."""
+        return is_standalone_pool(list(self.slots.by_index("group", group)))
 
     def slots_of_device(self, key: str) -> Iterable[Node]:
         """Return the slots that have this key in `INDEX_POWER_DEVICE`."""

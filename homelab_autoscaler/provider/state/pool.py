@@ -166,6 +166,8 @@ class PoolState:
             if not group.uses_cluster_autoscaler:
                 message = f'group "{group_id}" is scaled by the operator, because spec.wakeOnDemand.pods is All'
                 raise CallError(ErrorCode.NOT_FOUND, message)
+            if self.index.is_standalone_pool(key_of(group)):
+                raise CallError(ErrorCode.NOT_FOUND, f'group "{group_id}" has only machines that are not nodes')
             return self._view(group, fresh=fresh)
 
     def refresh(self) -> None:
@@ -220,7 +222,7 @@ class PoolState:
 
     def _view_or_none(self, group: Group) -> GroupView | None:
         """Return None if the group is not offered or its view cannot be built. The autoscaler then leaves it alone."""
-        if not group.uses_cluster_autoscaler:
+        if not group.uses_cluster_autoscaler or self.index.is_standalone_pool(key_of(group)):
             return None
         with SkipOnError(group, "the node groups of Cluster Autoscaler"):
             return self._view(group)

@@ -1,15 +1,31 @@
 """Pods wake the machines that they name or mount, and a mount blocks the power-off."""
 
+from dataclasses import replace
+from datetime import timedelta
+
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
-from virtual.pending_pods import create_pending_pod
+from virtual.dry_run import restart_and_read_dry_run
+from virtual.operator import pause_watch_events
+from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.claims import release
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.provider.errors import CallError
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 
 pytestmark = pytest.mark.faults
 
 ON_DEMAND = {"pods": "All", "idleTimeout": "2m"}
+ON_WORKER = {"nodeSelector": {names.LABEL_HOSTNAME: "node-w"}}
 MOUNT = {"volumes": [{"name": "data", "nfs": {"server": "m.lan", "path": "/data"}}]}
 
 
@@ -49,6 +65,25 @@ def claim_of(cluster, slot="m"):
     return next((claim for claim in cluster.claims() if claim.slot_name == slot and claim.wants_machine), None)
 
 
+def wake(cluster, need=MOUNT):
+    add_pod(cluster, need)
+    wait_for(cluster, "Ready")
+    cluster.run(5)
+
+
+def waiting_reason(cluster):
+    return (waiting := cluster.condition(cluster.slot(), "Waiting")) and waiting.reason
+
+
+def keep_off(cluster):
+    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+
+
+def add_worker(cluster, **machine):
+    cluster.add_machine("w", slot={"nodeCapacity": CAPACITY}, **machine)
+    cluster.run(2)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("need", [MOUNT, naming("m")], ids=["mount", "annotation"])
 def test_pod_wakes_machine_and_keeps_it_on_until_the_idle_timeout(cluster, need):
@@ -66,3 +101,254 @@ def test_pod_wakes_machine_and_keeps_it_on_until_the_idle_timeout(cluster, need)
     wait_for(cluster, "Off", within=100)
     assert cluster.commands() == ["on", "off"]
     assert pod_events(cluster) == ["WakingMachine: waking machine m for this pod"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_claimed", [True, False])
+def test_mount_blocks_keep_off_and_drain_timeout_but_not_force(cluster, is_claimed):
+    cluster.apply_group(wakeOnDemand=None, drain={"timeout": "10s", "onTimeout": "Force"})
+    add_pod(cluster)
+    cluster.run(3)
+    assert "has no spec.wakeOnDemand" in pod_events(cluster)[0]
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL) if is_claimed else cluster.press_power_button()
+    keep_off(cluster)
+    cluster.until("blocked", lambda: waiting_reason(cluster) == "Mounted", within=900, step=10)
+    cluster.run(100)
+    assert cluster.power() == "up"
+    release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+    cluster.until("off", lambda: "off" in cluster.commands(), within=30)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("need", "power"), [(MOUNT, "up"), (naming("m"), "off")])
+def test_excluded_namespace_wakes_nothing_and_only_its_mount_keeps_machine_on(cluster, need, power):
+    cluster.assembly = replace(cluster.assembly, wake_trigger=Trigger(("other",)))
+    cluster.restart()
+    add_pod(cluster, need)
+    cluster.run(5)
+    assert not cluster.claims()
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+    cluster.run(300)
+    assert cluster.power() == power
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("end", ["pod", "kill switch"])
+def test_mount_outlasts_schedule(cluster, end):
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "09:06"}]})
+    wake(cluster)
+    cluster.advance_to("09:15")
+    assert (cluster.commands(), waiting_reason(cluster)) == (["on"], "Mounted")
+    delete_pod(cluster) if end == "pod" else cluster.apply_schedule(killSwitch=True)
+    cluster.until("off", lambda: cluster.power() == "off", within=60)
+
+
+@pytest.mark.slow
+def test_mount_that_is_not_cached_blocks_power_off(cluster):
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    with pause_watch_events(cluster.operator, PodSummary):
+        add_pod(cluster)
+        keep_off(cluster)
+        cluster.run(40)
+        assert any("was not started" in event.message and "lab/p" in event.message for event in cluster.reported)
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.exhaustive
+def test_machine_stays_on_while_pods_are_unknown(cluster):
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.restart()
+    cluster.run(1)
+    cluster.operator.cache.watches[-1].fail(ForbiddenError("denied", status=403))
+    keep_off(cluster)
+    cluster.run(10)
+    assert (cluster.commands(), waiting_reason(cluster)) == (["on"], "MountsUnknown")
+    cluster.until("off", lambda: cluster.power() == "off", within=90)
+
+
+@pytest.mark.slow
+def test_nas_boots_with_the_node_and_goes_last_in_power_cut(cluster):
+    cluster.apply_group(ups=UPS_SPEC)
+    add_worker(cluster, boot_seconds=200, stop_seconds=30)
+    create_pending_pod(cluster.client, "job", **MOUNT, **ON_WORKER)
+    cluster.run(180)
+    assert "lab/job" in claim_of(cluster).condition("Idle").message
+    add_pod(cluster)
+    cluster.run(60)
+    cluster.ups.report(LOW_BATTERY)
+    cluster.until("off", lambda: "off" in cluster.commands(), within=150)
+    assert cluster.power("w") == "off"
+    cluster.ups.report(MAINS)
+    wait_for(cluster, "Ready", within=600)
+
+
+@pytest.mark.exhaustive
+def test_node_that_ignores_its_shutdown_does_not_keep_nas_on_in_power_cut(cluster):
+    cluster.apply_group(ups=UPS_SPEC)
+    add_worker(cluster)
+    create_pending_pod(cluster.client, "job", **MOUNT, **ON_WORKER)
+    cluster.run(120)
+    cluster.set_power_script("off", "w", commands_sent=0, code=0)
+    cluster.ups.report(LOW_BATTERY)
+    cluster.run(150)
+    assert cluster.commands() == ["on"]
+    cluster.until("off", lambda: "off" in cluster.commands(), within=70)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("state", ["unclaimed", "released", "stopping"])
+def test_pod_gets_machine_that_has_no_current_claim(cluster, state):
+    if state == "unclaimed":
+        cluster.press_power_button()
+        cluster.run(90)
+    else:
+        cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+        cluster.until("sent", lambda: state == "released" or "off" in cluster.commands())
+    add_pod(cluster, naming("lab/m"))
+    cluster.run(200)
+    assert (claim_of(cluster).phase, claim_of(cluster).spec.requested_by) == ("ready", "pod lab/p")
+    assert cluster.commands() == {"unclaimed": [], "released": ["on"], "stopping": ["on", "off", "on"]}[state]
+    assert not [event for event in pod_events(cluster) if not event.startswith("WakingMachine")]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("delay", [0, 60, 130, 140, 600])
+@pytest.mark.parametrize("has_shutdown", [True, False])
+def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_again(cluster, delay, has_shutdown):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1h"})
+    if not has_shutdown:
+        cluster.client.patch(
+            Node, "m", NAMESPACE, MergePatch({"spec": {"activityCheck": None, "shutdownPodSpec": None}})
+        )
+    wake(cluster)
+    delete_pod(cluster)
+    cluster.press_power_button()
+    cluster.run(delay)
+    assert not cluster.condition(cluster.slot(), "NeedsHuman") or has_shutdown
+    add_pod(cluster)
+    cluster.until("woken", lambda: cluster.commands() == ["on", "on"], within=5 if delay else 30)
+    wait_for(cluster, "Ready", within=30)
+    assert cluster.slot().status.last_claim.last_failure_at is None
+
+
+@pytest.mark.exhaustive
+def test_network_outage_causes_no_power_off(cluster):
+    wake(cluster, naming("m"))
+    cluster.prober.silent.add("m")
+    cluster.run(1800)
+    cluster.prober.silent.clear()
+    wait_for(cluster, "Ready", within=90)
+    assert set(cluster.commands()) == {"on"}
+
+
+@pytest.mark.exhaustive
+def test_failed_boots_back_off_and_are_reported_on_the_pod(cluster):
+    cluster.make_unbootable("m")
+    add_pod(cluster)
+    cluster.run(2400)
+    assert cluster.commands() == ["on"] * 3
+    assert "boots failed in a row" in pod_events(cluster)[-1]
+
+
+@pytest.mark.exhaustive
+def test_claim_that_does_not_become_ready_is_released_without_its_pod(cluster):
+    cluster.make_unbootable("m")
+    add_pod(cluster)
+    cluster.run(5)
+    delete_pod(cluster)
+    cluster.run(130)
+    assert claim_of(cluster) is None
+    cluster.make_bootable("m")
+    add_pod(cluster)
+    wait_for(cluster, "Ready", within=500)
+    assert "off" not in cluster.commands()
+
+
+@pytest.mark.exhaustive
+def test_annotation_wakes_a_node_within_max_size(cluster):
+    cluster.apply_group(maxSize=1)
+    add_worker(cluster)
+    cluster.add_machine("x")
+    add_pod(cluster, naming("m, w,x,typo"))
+    cluster.run(400)
+    assert [cluster.commands(name) for name in "mwx"] == [["on"], ["on"], []]
+    assert all(text in str(pod_events(cluster)) for text in ("spec.maxSize", 'slot "typo" does not exist'))
+    delete_pod(cluster)
+    wait_for(cluster, "Off", slot="w")
+
+
+@pytest.mark.exhaustive
+def test_short_pod_restarts_idle_timeout(cluster):
+    wake(cluster)
+    delete_pod(cluster)
+    cluster.run(100)
+    add_pod(cluster)
+    delete_pod(cluster)
+    cluster.run(100)
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.exhaustive
+def test_adopted_machine_gets_idle_timeout_without_wake_on_demand(cluster):
+    cluster.apply_group(wakeOnDemand=None, adoptRunningMachines=True)
+    cluster.press_power_button()
+    cluster.run(500)
+    assert claim_of(cluster).spec.request.call is Call.ADOPT
+    wait_for(cluster, "Off")
+
+
+@pytest.mark.exhaustive
+def test_dry_run_only_reports_the_wake(cluster):
+    cluster.kill_operator()
+    add_pod(cluster)
+    assert "lab/p" in restart_and_read_dry_run(cluster)
+    assert "would wake machine m" in pod_events(cluster)[0]
+    assert not cluster.claims()
+
+
+@pytest.mark.exhaustive
+def test_freeze_delays_the_wake(cluster):
+    now = cluster.time.now().replace(microsecond=0)
+    cluster.annotate(cluster.get(Group, "pool"), Freeze(now + timedelta(minutes=1), now, "").to_annotation())
+    add_pod(cluster)
+    cluster.run(50)
+    assert (cluster.claims(), pod_events(cluster)) == ([], ["NoMachineToWake: machine m is in a frozen pool"])
+    wait_for(cluster, "Ready", within=40)
+
+
+@pytest.mark.slow
+def test_autoscaler_and_pod_fit_ignore_standalone_machines(cluster):
+    create_pending_pod(cluster.client, "large", cpu="64")
+    cluster.run(3)
+    assert (cluster.claims(), pod_events(cluster)) == ([], [])
+    cluster.apply_group(wakeOnDemand=None)
+    cluster.run(3)
+    assert not cluster.condition(cluster.get(Group, "pool"), "NoCapacity")
+    with pytest.raises(CallError, match="not nodes"):
+        cluster.target_size()
+    add_worker(cluster)
+    assert not cluster.condition(cluster.get(Group, "pool"), "NoCapacity")
+    assert not cluster.increase_size(2)
+    cluster.create_claim(call=Call.MANUAL)
+    assert cluster.target_size() == 0
+
+
+@pytest.mark.exhaustive
+def test_min_size_and_maintenance_ignore_standalone_machines(cluster):
+    cluster.apply_group(minSize=1, maintenance={"afterOff": "1h"}, nodeObjects="Keep")
+    wake(cluster)
+    add_worker(cluster)
+    delete_pod(cluster)
+    cluster.run(4300)
+    assert (cluster.commands(), cluster.commands("w")) == (["on", "off"], ["on"])
+
+
+@pytest.mark.exhaustive
+def test_many_needed_machines_cause_no_idle_writes(cluster):
+    slots = [cluster.add_standalone_machine(f"s{number}", boot_seconds=1) for number in range(100)]
+    add_pod(cluster, naming(",".join(slots[:5])))
+    cluster.run(200)
+    assert [claim.phase for claim in cluster.claims()] == ["ready"] * 5
+    before = cluster.client.list(Node).items, cluster.claims(), len(cluster.reported)
+    cluster.run(320)
+    assert before == (cluster.client.list(Node).items, cluster.claims(), len(cluster.reported))
