@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from homelab_api.v2alpha1 import NodeClaim
+from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.actions.lookup import find_pool, list_slot_schedules
 from homelab_autoscaler.actions.pods import pods_to_evict
 from homelab_autoscaler.claim.sources import AUTOSCALER, ROLLOUT, SCHEDULE, WAKE_ON_DEMAND, is_in_target, source_of
@@ -16,11 +16,12 @@ from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.keep_off import find_keep_off
+from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.views.demand import reported_trigger
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import Group, Node
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.actions.base import Actor
     from homelab_autoscaler.claim.sources import ClaimSource
 
@@ -56,8 +57,10 @@ def find_need(actor: Actor, slot: Node) -> Need | None:
     if group is None or not (is_on_demand or any(source_of(claim) in {WAKE_ON_DEMAND, ROLLOUT} for claim in current)):
         return _find_autoscaler_need(actor, slot) if group and group.reports_connected_autoscaler else None
     in_target = {claim.slot_name for claim in claims if is_in_target(claim) and claim.spec.request.group == group.name}
-    if not group.uses_cluster_autoscaler and len(in_target - {slot.name}) < group.spec.min_size:
-        return Need(WAKE_ON_DEMAND, f"minSize of pool {group.name}")
+    if group.spec.min_size and not group.uses_cluster_autoscaler:
+        nodes = {entry.name for entry in node_slots(actor.client.list(Node, slot.namespace).items)}
+        if slot.name in nodes and len((in_target & nodes) - {slot.name}) < group.spec.min_size:
+            return Need(WAKE_ON_DEMAND, f"minSize of pool {group.name}")
     try:
         pod = _find_needing_pod(actor, slot, group)
     except ApiError:  # For example, the actor may not list pods. The claim may still name one.
@@ -81,7 +84,8 @@ def _find_needing_pod(actor: Actor, slot: Node, group: Group) -> str:
     """Return `NAMESPACE/NAME` of a pod that cannot leave the machine or waits for its boot, or ""."""
     view, trigger, now = read_cluster_view(actor.client, slot.namespace), reported_trigger([group]), actor.clock.now()
     usage = Usage(view, trigger, now, is_for_unclaim=True)
-    if blocking := usage.find_blocking_pods(slot, usage.pods_to_evict(slot)):
+    planner = WakePlanner(view, trigger, actor.settings, now)
+    if blocking := usage.find_blocking_pods(slot, usage.pods_to_evict(slot)) or planner.needs.blocking_pods(slot):
         return blocking[0].pod.key
-    waiting = WakePlanner(view, trigger, actor.settings, now).plan().waiting
+    waiting = planner.plan().waiting
     return min((pod.key for pod, claim in waiting if claim.slot_name == slot.name), default="")

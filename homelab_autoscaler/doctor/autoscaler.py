@@ -10,6 +10,7 @@ from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.provider.autoscaler_status import describe_missing_startup_taints, parse_flags
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.node_slots import is_standalone_pool
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -50,7 +51,8 @@ def check_autoscaler(state: DoctorState) -> Iterator[Finding]:
 
 
 def _offered_groups(state: DoctorState) -> list[Group]:
-    return [group for group in state.groups if group.uses_cluster_autoscaler]
+    pools = ((group, [slot for slot in state.slots if slot.group == group.name]) for group in state.groups)
+    return [group for group, slots in pools if group.uses_cluster_autoscaler and not is_standalone_pool(slots)]
 
 
 def _set_flag(flag: str) -> str:

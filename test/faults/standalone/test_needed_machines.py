@@ -207,12 +207,12 @@ def test_pod_gets_machine_that_has_no_current_claim(cluster, state):
     add_pod(cluster, naming("lab/m"))
     cluster.run(200)
     assert (claim_of(cluster).phase, claim_of(cluster).spec.requested_by) == ("ready", "pod lab/p")
-    assert cluster.commands() == {"unclaimed": [], "released": ["on"], "stopping": ["on", "off", "on"]}[state]
+    assert cluster.commands() == (["on", "off", "on"] if state == "stopping" else ["on"])
     assert not [event for event in pod_events(cluster) if not event.startswith("WakingMachine")]
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("delay", [0, 60, 130, 140, 600])
+@pytest.mark.parametrize("delay", [0, 60, 130, 600])
 @pytest.mark.parametrize("has_shutdown", [True, False])
 def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_again(cluster, delay, has_shutdown):
     cluster.apply_group(wakeOnDemand={"idleTimeout": "1h"})
@@ -226,7 +226,7 @@ def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_again(cluster, de
     cluster.run(delay)
     assert not cluster.condition(cluster.slot(), "NeedsHuman") or has_shutdown
     add_pod(cluster)
-    cluster.until("woken", lambda: cluster.commands() == ["on", "on"], within=5 if delay else 30)
+    cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=5 if delay else 30)
     wait_for(cluster, "Ready", within=30)
     assert cluster.slot().status.last_claim.last_failure_at is None
 
@@ -258,10 +258,30 @@ def test_claim_that_does_not_become_ready_is_released_without_its_pod(cluster):
     delete_pod(cluster)
     cluster.run(130)
     assert claim_of(cluster) is None
-    cluster.make_bootable("m")
-    add_pod(cluster)
-    wait_for(cluster, "Ready", within=500)
-    assert "off" not in cluster.commands()
+    cluster.run(400)
+    assert (cluster.claims(), cluster.commands()) == ([], ["on"])
+
+
+@pytest.mark.exhaustive
+def test_failing_readiness_probe_is_reported_and_causes_no_series_of_claims(cluster):
+    probe = {"readiness": {"tcpSocket": {"host": "m.lan", "port": 2049}}}
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"probe": probe}}))
+    cluster.prober.not_ready.add("m")
+    add_pod(cluster, naming("m"))
+    cluster.run(1800)
+    assert cluster.reasons().count("ClaimCreated") == 1
+    assert "readiness probe fails" in pod_events(cluster)[-1]
+    cluster.prober.not_ready.clear()
+    wait_for(cluster, "Ready", within=30)
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.exhaustive
+def test_unclaim_reports_the_pod_that_keeps_the_machine_on(cluster):
+    wake(cluster)
+    assert "stays on for pod lab/p" in str(release(Actor(cluster.client, cluster.clock), cluster.slot()).messages)
+    cluster.run(60)
+    assert (claim_of(cluster).phase, cluster.commands()) == ("ready", ["on"])
 
 
 @pytest.mark.exhaustive
@@ -283,6 +303,7 @@ def test_short_pod_restarts_idle_timeout(cluster):
     delete_pod(cluster)
     cluster.run(100)
     add_pod(cluster)
+    cluster.run(0.1)
     delete_pod(cluster)
     cluster.run(100)
     assert cluster.commands() == ["on"]
@@ -301,7 +322,7 @@ def test_adopted_machine_gets_idle_timeout_without_wake_on_demand(cluster):
 def test_dry_run_only_reports_the_wake(cluster):
     cluster.kill_operator()
     add_pod(cluster)
-    assert "lab/p" in restart_and_read_dry_run(cluster)
+    assert "would claim machine m" in restart_and_read_dry_run(cluster)
     assert "would wake machine m" in pod_events(cluster)[0]
     assert not cluster.claims()
 

@@ -12,7 +12,7 @@ from homelab_autoscaler.demand.trigger import Trigger
 
 NFS = {"nfs": {"server": "NAS.lan."}}
 PVC = {"persistentVolumeClaim": {"claimName": "p-data"}}
-UNREACHABLE = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
+UNREACHABLE = {"conditions": [{"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}]}
 
 
 def build(kind, name, namespace="lab", **body):

@@ -1,0 +1,55 @@
+"""The volume rule, with a real API server, a real probe and the operator's real role. Nothing is really mounted."""
+
+import socket
+
+import pytest
+from virtual.pending_pods import create_pending_pod
+
+from homelab_api import names
+from homelab_api.core import PersistentVolume, PersistentVolumeClaim, Pod
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.keep_offs import keep_off
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = [pytest.mark.security, pytest.mark.exhaustive, pytest.mark.timeout(300)]
+
+HOST = "127.0.0.77"
+
+
+def test_volumes_wake_a_machine_and_block_its_power_off(cluster, pool):
+    cluster.start_operator(f"--allowed-probe={HOST}")
+    client, tenant = cluster.client, cluster.tenant("share-tenant").name
+    client.create_json(Group, {"metadata": {"name": "shares"}, "spec": {"wakeOnDemand": {}}}, pool.namespace)
+    cluster.machine_without_slot("share-client")
+    access, size = {"accessModes": ["ReadWriteMany"]}, {"storage": "1Gi"}
+    smb = {"driver": "smb.csi.k8s.io", "volumeHandle": "media", "volumeAttributes": {"source": "//nas.lan/media"}}
+    metadata = {"metadata": {"name": "media"}}
+    client.create_json(PersistentVolume, metadata | {"spec": access | {"capacity": size, "csi": smb}}, None)
+    request = access | {"volumeName": "media", "resources": {"requests": size}}
+    client.create_json(PersistentVolumeClaim, metadata | {"spec": request}, tenant)
+    volumes = {
+        "first": {"persistentVolumeClaim": {"claimName": "media"}},
+        "second": {"nfs": {"server": HOST, "path": "/backup"}},
+    }
+
+    with socket.socket() as service:
+        service.bind((HOST, 0))
+        probe = {"tcpSocket": {"host": HOST, "port": service.getsockname()[1]}, "aliases": ["nas.lan"]}
+        nas = cluster.add_machine(pool, "nas", slot={"kubernetesNodeName": None, "probe": probe}, join_refused=True)
+        client.patch(Node, nas, pool.namespace, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: "shares"}}}))
+        for name, volume in volumes.items():
+            create_pending_pod(client, name, tenant, nodeName="share-client", volumes=[{"name": "data", **volume}])
+        pool.until("the machine is woken", lambda: cluster.commands(nas) == ["on"])
+        service.listen(1024)
+        pool.until("the machine is ready", lambda: pool.slot(nas).status.display_status == "Ready")
+
+        keep_off(Actor(client, pool.clock), pool.slot(nas), None)
+        for name in volumes:
+            pool.until("the pod blocks", lambda name=name: f"{name} mounts" in str(pool.slot(nas).status.conditions))
+            assert cluster.commands(nas) == ["on"]
+            client.delete(Pod, name, tenant, grace_period=0)
+        pool.until("the machine is powered off", lambda: cluster.commands(nas) == ["on", "off"])
+    client.delete(Node, nas, pool.namespace)
+    pool.until("the slot is gone", lambda: all(slot.name != nas for slot in client.list(Node).items))
+    client.delete(Group, "shares", pool.namespace)
