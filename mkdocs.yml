@@ -48,6 +48,7 @@ nav:
       - use-cases/ollama.md
       - use-cases/ci-runners.md
       - use-cases/backup.md
+      - use-cases/nas.md
       - use-cases/gaming-pc.md
       - use-cases/power-cut.md
   - Concepts:

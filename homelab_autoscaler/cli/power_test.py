@@ -30,6 +30,7 @@ from homelab_autoscaler.doctor.power_cycle import (
     power_cycle_blockers,
     recommendations,
     restorable_claim,
+    runs_without_claim,
     shutdown_steps,
     startup_steps,
 )
@@ -108,44 +109,54 @@ class PowerCycleRunner:
         self._check_preconditions(confirmed=confirmed)
         self._check_access()
         ignores_logins = self._confirm_logins(confirm)
+        if not self._read_slot_state().observation.is_running:
+            self._check_stays_off()
         slot_state = self._check_preconditions(confirmed=confirmed)  # The probe took a while.
         self._print_node_retention()
         # There are two sequences:
         # - The machine is running: release its claim and wait until it is off. Then expire the annotation, which makes
         #   the operator re-create the claim, and measure that boot.
-        # - The machine is off (`original_claim` is None): create a claim and measure the boot. Then release the claim
+        # - The machine is off (`source` is None): create a claim and measure the boot. Then release the claim
         #   and wait until the machine is off.
         original_claim = restorable_claim(slot_state)
+        source = original_claim.spec.request.call if original_claim else None
+        source = ADOPTION.call if runs_without_claim(slot_state) else source
         request = original_claim or find_claim_to_renew(slot_state.slot, slot_state.claims)
         request = request or find_interrupted_claim(slot_state.slot, slot_state.claims)
         annotation = PowerTest(
             until=self._deadline,
-            previous_claim_source=original_claim.spec.request.call if original_claim else None,
+            previous_claim_source=source,
             started_by=socket.gethostname(),
             untested=request is not None and awaits_power_test(request),
             ignores_logins=ignores_logins,
         )
-        must_restore = original_claim is not None or annotation.untested
+        must_restore = source is not None or annotation.untested
         try:
             self._annotate_slot(annotation)
             claim = original_claim or self._create_claim()
             try:
-                boot_steps = [] if original_claim else self._wait_until_ready(claim)
+                if source and not original_claim:  # Only the release of a claim orders the power-off.
+                    self._wait_for("the machine is claimed", self._has_ready_claim)
+                boot_steps = [] if source else self._wait_until_ready(claim)
                 self._print_node_retention()  # The boot may have revealed local storage.
             finally:
                 self._claims.release(claim, Reason.DELETED_BY_HAND)
-                self._print(f"Draining and powering off {self._slot.name}.")
+                if self._slot.spec.has_shutdown:
+                    action = "Powering" if self._slot.spec.probe else "Draining and powering"
+                    self._print(f"{action} off {self._slot.name}.")
             self._wait_until_off(claim)
-            must_restore = original_claim is not None
+            must_restore = source is not None
         finally:
             # The operator needs an expired annotation to restore the claim, and removes it afterwards.
             self._annotate_slot(replace(annotation, until=self._clock.now()) if must_restore else None)
-        if original_claim:
+        if source:
             claim = self._wait_for("the operator restores the claim", self._find_claim_that_wants_machine)
             boot_steps = self._wait_until_ready(claim)
         self._record_pass(claim)
         boot_timeout = claim.spec.max_node_provision_time or timedelta(seconds=self._settings.boot_budget)
         self._print(f"The power test of {self._slot.name} passed.")
+        if self._slot.spec.depends_on:  # The timeout does not include the wait for a host.
+            boot_steps = [replace(step, seconds=step.seconds - boot_steps[0].seconds) for step in boot_steps]
         for line in recommendations(boot_steps, boot_timeout, self._watts):
             self._print(line)
 
@@ -187,8 +198,9 @@ class PowerCycleRunner:
 
     def _confirm_logins(self, confirm: Callable[[str], bool]) -> bool:
         """Return whether the user has agreed to end logins. Raise CommandError if any other use prevents the test."""
-        name, node = self._slot.name, self._read_slot_state().node
-        if self._slot.spec.activity_check is None or node is None or node.status_unknown:
+        name, state = self._slot.name, self._read_slot_state()
+        responds = not state.node.status_unknown if state.node else state.observation.is_running
+        if self._slot.spec.activity_check is None or not responds:
             return False
         self._print(f"Checking whether {name} is in use.")
         use = self._find_use(ACTIVITY_PROBE_PREFIX)
@@ -254,15 +266,20 @@ class PowerCycleRunner:
                 raise CommandError(
                     f"{self._slot.name} did not power on ({current.status.reason}): {current.status.message}"
                 )
+            if self._slot.spec.probe and current.status.ready_at and not current.status.power_requested_at:
+                raise self._came_up_error()
             self._print_new_conditions(slot_state.slot)
             return steps if current.phase is ClaimPhase.READY else []  # An empty list means "poll again".
 
-        steps = self._wait_for("the node is ready", poll_ready)
+        steps = self._wait_for(f"the {'machine' if self._slot.spec.probe else 'node'} is ready", poll_ready)
         self._measure_watts("idle")
         return steps
 
     def _wait_until_off(self, claim: NodeClaim) -> None:
         """Wait until the operator has removed the released claim's finalizer, which means that the machine is off."""
+        if not self._slot.spec.has_shutdown:
+            self._print(f"{self._slot.name} stays on, because its slot has no shutdown.")
+            return
         released_at = self._clock.now()
 
         def is_off() -> bool:
@@ -279,12 +296,36 @@ class PowerCycleRunner:
                 )
             self._print_new_conditions(slot_state.slot)
             confirmed_off = current is None or not current.committed
+            record = ShutdownRecord.read(slot_state.slot)
+            if confirmed_off and self._slot.spec.probe and not (record.claim_uid == claim.uid and record.maybe_sent_at):
+                problem = slot_state.observation.unusable_reason or "its claim ended early"
+                raise CommandError(f"{self._slot.name} got no power-off command, because {problem}. Test it again.")
             off_at = self._clock.now() if confirmed_off else None
             self._print_new_steps(shutdown_steps(claim, slot_state.jobs, released_at, off_at))
             return confirmed_off
 
         self._wait_for("the machine is off", is_off)
+        self._check_stays_off()
         self._measure_watts("standby")
+
+    def _check_stays_off(self) -> None:
+        """Raise CommandError unless the probe of a standalone machine fails for longer than a reboot takes."""
+        wait = self._settings.power_off_wait
+
+        def has_stayed_off() -> bool:
+            observation = self._read_slot_state().observation
+            if observation.is_running:
+                raise self._came_up_error()
+            return observation.since is not None and (self._clock.now() - observation.since).total_seconds() >= wait
+
+        if self._slot.spec.probe:
+            self._wait_for(f"the machine has been off for {wait:.0f}s", has_stayed_off)
+
+    def _came_up_error(self) -> CommandError:
+        return CommandError(
+            f"{self._slot.name} responds again without a power-on command, so it was not off or did not stay off. "
+            "Check its shutdown, its other wake sources and the network."
+        )
 
     def _shutdown_error(self, slot_state: AvailabilityInput, claim: NodeClaim) -> str:
         """Return why a shutdown Job of the claim failed, or "" if none did or the operator has not reported it yet."""
@@ -343,6 +384,12 @@ class PowerCycleRunner:
     def _print(self, line: str) -> None:
         self._printed_at = self._clock.monotonic()
         self._echo(line)
+
+    def _has_ready_claim(self) -> bool:
+        claim = self._find_claim_that_wants_machine()
+        if claim is None:
+            raise CommandError(f"the test's claim has ended. Run `homelab-autoscaler explain {self._slot.name}`.")
+        return claim.phase is ClaimPhase.READY
 
     def _find_claim_that_wants_machine(self) -> NodeClaim | None:
         return next((claim for claim in self._read_slot_state().claims if claim.wants_machine), None)

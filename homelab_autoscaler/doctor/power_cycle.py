@@ -5,6 +5,7 @@ Nothing here changes the cluster. The `power test` command creates and deletes t
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -12,13 +13,17 @@ from homelab_api import names
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.core import Pod
 from homelab_api.core.batch import JobStatus
-from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaim
+from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaim, PowerState
 from homelab_autoscaler.claim.availability import IGNORED_IN_HANDOVER, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.demand.cluster import read_cluster_view
+from homelab_autoscaler.demand.machine_needs import MachineNeeds
+from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.doctor.pool import slow_boot_advice
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
-from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
+from homelab_autoscaler.slot.depends_on import HostRecord, find_dependents
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.power_test import is_under_test
 
@@ -45,6 +50,12 @@ def restorable_claim(slot_state: AvailabilityInput) -> NodeClaim | None:
     )
 
 
+def runs_without_claim(slot_state: AvailabilityInput) -> bool:
+    """Return whether a standalone machine is on only because it has no activity check."""
+    spec, is_claimed = slot_state.slot.spec, any(claim.active for claim in slot_state.claims)
+    return bool(spec.probe and not spec.activity_check and slot_state.observation.is_running and not is_claimed)
+
+
 def power_cycle_blockers(
     client: Client, slot_state: AvailabilityInput, now: datetime, settings: Settings
 ) -> Iterator[str]:
@@ -53,8 +64,15 @@ def power_cycle_blockers(
     A slot that is paused or exhausted (too many failed boots) may be tested, because that is how a user finds out
     whether it works again.
     """
+    slot, observation = slot_state.slot, slot_state.observation
+    if slot.spec.probe and observation.is_running and not slot.spec.has_shutdown:
+        yield "it is on, and its slot has no shutdown. Suspend the machine or shut it down, then test that it wakes"
+    if slot.spec.probe and not observation.is_running and restorable_claim(slot_state):
+        yield f"{observation.unusable_reason}. If it is off, run `homelab-autoscaler unclaim {slot.name}` first"
+    if slot.spec.has_shutdown:
+        yield from _power_off_blockers(client, slot)
     ignored_kinds = {ObstacleKind.PAUSED, ObstacleKind.EXHAUSTED}
-    if restorable_claim(slot_state):
+    if restorable_claim(slot_state) or runs_without_claim(slot_state):
         # The test powers this machine off first, and the operator restores its claim afterwards.
         ignored_kinds |= IGNORED_IN_HANDOVER
     yield from (
@@ -67,6 +85,21 @@ def power_cycle_blockers(
     # A running machine is powered off first, so it must be possible to drain its node.
     if slot_state.node is not None and restorable_claim(slot_state):
         yield from _node_blockers(client, slot_state.node)
+
+
+def _power_off_blockers(client: Client, slot: Node) -> Iterator[str]:
+    """Yield the dependents and mounts for which the operator would keep the machine on."""
+    slots = {other.name: other for other in client.list(Node, slot.namespace).items}
+    dependents = find_dependents(slot, slots.values())
+    if (dependents or HostRecord.read(slot).dependents) and slot.spec.activity_check is None:
+        yield "other machines depend on it, so only an activity check allows a power-off. Set spec.activityCheck"
+    for name in dependents:
+        if slots[name].status.power_state is PowerState.ON:
+            yield f"{name} depends on it and is on. Run `homelab-autoscaler keep-off {name}` first"
+    if slot.spec.probe:
+        with suppress(ForbiddenError):  # The operator checks the mounts in any case.
+            for pod in MachineNeeds(read_cluster_view(client, slot.namespace), Trigger()).mounts(slot):
+                yield f"pod {pod.key} mounts its share. Stop the pod, or wait until it ends"
 
 
 def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
@@ -119,7 +152,7 @@ def startup_steps(claim: NodeClaim, jobs: Sequence[Job], node: CoreNode | None) 
         ("Startup Job started", _job_status(claim, jobs, "startup").start_time),
         ("Startup Job succeeded", _job_status(claim, jobs, "startup").completion_time),
         ("Node registered", node.metadata.creation_timestamp if node else None),
-        ("Node is ready for pods", claim.status.ready_at),
+        ("Node is ready for pods" if node else "Machine is ready", claim.status.ready_at),
     ]
     return [
         PowerCycleStep(title, (at - requested_at).total_seconds())

@@ -95,11 +95,17 @@ def slot_manifest(node: CoreNode, name: str, group: str, namespace: str, power: 
     """Return a slot for the node, with the resources that the node offers to pods."""
     resources = valid_quantities(node.status.allocatable or node.status.capacity)
     capacity = {resource: amount for resource, amount in resources.items() if parse_quantity(amount) > 0}
+    spec = {"kubernetesNodeName": node.name, "nodeCapacity": capacity, "power": power}
+    return slot_with_spec(name, group, namespace, spec)
+
+
+def slot_with_spec(name: str, group: str, namespace: str, spec: JsonObject) -> JsonObject:
+    """Return the manifest of a slot."""
     return {
         "apiVersion": Node.resource.api_version,
         "kind": Node.resource.kind,
         "metadata": {"name": name, "namespace": namespace, "labels": {names.LABEL_GROUP: group}},
-        "spec": {"kubernetesNodeName": node.name, "nodeCapacity": capacity, "power": power},
+        "spec": spec,
     }
 
 

@@ -25,6 +25,8 @@ PLACEHOLDER: Final = "REPLACE-ME"
 """Marks a value that the user must fill in. The API server rejects it in addresses, keys and Secret names."""
 ACTIVITY_CHECK: Final = "activityCheck"
 """The slot's field. In flags and in `driver_schema`, it stands for the settings of a check over SSH."""
+NO_SHUTDOWN: Final = "none"
+"""Replaces the power-off driver of a standalone machine that the operator only wakes."""
 _SHUTDOWN_WAIT_SECONDS: Final = 60
 """The time for the operating system to shut down before a relay without a power meter removes power."""
 
@@ -74,11 +76,13 @@ class PowerMethod:
         """
         first, _, second = text.partition("+")
         on, off = find_driver(first), find_driver(second or first)
+        if on in STARTUP_DRIVERS and second == NO_SHUTDOWN:
+            return cls(on, NO_SHUTDOWN)
         if on not in STARTUP_DRIVERS or off not in SHUTDOWN_DRIVERS:
             raise ValueError(
                 f'"{text}" cannot power a machine both on and off. Use one driver, such as ipmi, or ON+OFF, such as '
                 f"wakeOnLan+ssh. ON is one of {', '.join(STARTUP_DRIVERS)}. "
-                f"OFF is one of {', '.join(SHUTDOWN_DRIVERS)}."
+                f"OFF is one of {', '.join(SHUTDOWN_DRIVERS)}, or {NO_SHUTDOWN} to only wake a standalone machine."
             )
         return cls(on, off)
 
@@ -88,6 +92,8 @@ class PowerMethod:
     def build(self, settings_for: Callable[[str, Operation], JsonObject]) -> JsonObject:
         """Return a slot's `spec.power`. `settings_for` is called once for each device, with its driver."""
         on_settings = settings_for(self.on, "startup")
+        if self.off == NO_SHUTDOWN:
+            return {"startup": {self.on: on_settings}}
         if self.on == self.off and DRIVERS[self.on].two_way:
             return {self.on: on_settings}
         is_same_device = self.on == self.off and not only_powers_on(self.on, on_settings)
@@ -100,7 +106,9 @@ class PowerMethod:
         return {"startup": {self.on: on_settings}, "shutdown": shutdown}
 
     def template(self) -> JsonObject:
-        """Return a slot's `spec.power` with a placeholder in each required field."""
+        """Return a slot's `spec.power` with a placeholder in each required field. Raises ValueError."""
+        if self.off == NO_SHUTDOWN:
+            raise ValueError(f'"{self}" has no shutdown, which a node needs. Use for example {self.on}+ssh.')
         return self.build(lambda driver, _: dict.fromkeys(driver_schema(driver)["required"], PLACEHOLDER))
 
 

@@ -10,7 +10,10 @@ from virtual.ups import BATTERY, MAINS
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.init.standalone import describe_shares
+from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pod_policy import PodPolicy
@@ -152,6 +155,34 @@ def test_backup_that_outlasts_the_idle_timeout_finishes_before_the_power_off(clu
     wait_for_pods(cluster, "backup", "Succeeded")
     wait_for_power(cluster, "off", "backup-1")
     assert ledger(cluster) == {"backup-1": ["off", "on", "off"]}
+
+
+def test_nas_wakes_for_its_nfs_volume_and_stays_on_during_a_copy(cluster):
+    group, slot = read("nas/pool.yaml")
+    (cron_job,) = read("nas/backup.yaml")
+    spec = MachineSpec("nas", NodeSpec("nas"), Behaviour(boot_seconds=20, stop_seconds=5, join_refused=True))
+    cluster.call_in_loop(lambda: cluster.room.fleet.add(spec))
+    for command in ("on", "off"):
+        cluster.set_power_script(command, "nas")
+    cluster.prober.addresses["nas"] = slot["spec"]["probe"]["tcpSocket"]["host"]
+    pod = cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+    pod["volumes"][0] = {"name": "data", "nfs": {"server": "other.lan", "path": "/"}}
+    add_running_machine(cluster, {"metadata": {"name": "worker"}, "spec": {"kubernetesNodeName": "worker"}})
+    create(cluster, group, slot, cron_job)
+    shares = "\n".join(describe_shares(cluster.client, Node.from_json(slot), ""))
+    assert "uses them:\n  nas.example.com: cronjob/default/nightly\n" in shares
+    assert "keep it on:\n  other.lan: cronjob/default/nightly\nIf such a server is nas" in shares
+
+    start_job(cluster, cron_job | {"kind": "Job"} | cron_job["spec"]["jobTemplate"], seconds=120)
+    wait_for_power(cluster, "up", "nas")
+    with pytest.raises(CommandError, match="mounts its share"):
+        PowerCycleRunner(cluster.client, cluster.clock, cluster.settings, Node.from_json(slot)).run(confirmed=True)
+    cluster.scripts.use["nas"].program = "sftp"
+    wait_for_pods(cluster, "default", "Succeeded")
+    cluster.run(800)
+    assert cluster.commands("nas") == ["on"]
+    cluster.scripts.use["nas"].program = ""
+    wait_for_power(cluster, "off", "nas")
 
 
 def test_gaming_pc_wakes_for_a_job_and_is_never_powered_off_while_its_owner_has_it(cluster):

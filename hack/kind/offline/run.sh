@@ -103,6 +103,7 @@ guest=$OFFLINE_CACHE/guest-$(cat - "$here/../vm/build.sh" <<<"$node_image" | sha
 [ -z "$vm" ] || set -- --guest="$guest" "$@"
 unshare --mount "$here/build.sh" "$python" "$node_image" "$autoscaler_image" "$@"
 [ -z "$vm" ] || [ -d "$guest" ] || unshare --mount "$here/../vm/build.sh" "$node_image" "$guest"
+[ -z "$vm" ] || unshare --mount "$here/../vm/restic.sh"
 
 cgroup=homelab-e2e-$$
 namespaces=(--net --mount --pid --mount-proc --fork --kill-child)

@@ -2,3 +2,5 @@
 extraArgs:
   - --flapping-limit=100
   - --activity-interval=20
+probes:
+  allowed: [10.89.0.200]  # the guest

@@ -27,15 +27,26 @@ _DEFAULT_POOL: Final = "homelab"
 
 def init(
     nodes: Annotated[
-        list[str] | None, typer.Argument(metavar="NODE", help="Nodes to manage.", show_default="ask")
+        list[str] | None,
+        typer.Argument(
+            metavar="NODE", help="Nodes to manage, or a name for the machine at --address.", show_default="ask"
+        ),
     ] = None,
     *,
+    address: Annotated[
+        str | None,
+        typer.Option(
+            metavar="HOST[:PORT]",
+            help="Add a standalone machine, which is not a node. The operator probes this TCP port, by default 22, "
+            "to see whether the machine is on. An HTTP URL also works.",
+        ),
+    ] = None,
     power: Annotated[
         list[str] | None,
         typer.Option(
             metavar="[NODE:]METHOD",
             help=f"How the machines are powered on and off: {', '.join(map(str, suggested_methods()))}, or another "
-            "pair of drivers as ON+OFF. Can be repeated.",
+            "pair of drivers as ON+OFF. ON+none only wakes a standalone machine. Can be repeated.",
             show_default="ask",
         ),
     ] = None,
@@ -113,7 +124,7 @@ def init(
     context: ContextOption = None,
     namespace: NamespaceOption = None,
 ) -> None:
-    r"""Add running nodes to a pool, so that the operator can power them on and off.
+    r"""Add running machines to a pool, so that the operator can power them on and off.
 
     The command discovers addresses, host keys and certificates, and asks for the rest. It creates the Secrets, writes
     a YAML file for Git, prints the commands to run on each machine and tests access.
@@ -134,6 +145,9 @@ def init(
         # Add a server with IPMI to a pool that Cluster Autoscaler scales
         homelab-autoscaler init rack-1 --pool rack --autoscaling cluster-autoscaler --apply \
           --power ipmi --set ipmi.address=10.0.0.21 --set ipmi.username=admin --secret-file ipmi.password=password.txt
+
+        # Add a NAS that is not a node
+        homelab-autoscaler init nas --address 192.168.1.51 --pool storage --power wakeOnLan+ssh --apply
 
         # For GitOps: write homelab.yaml and encrypted Secrets, and apply nothing
         homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal -o yaml > keys.yaml
@@ -158,7 +172,7 @@ def init(
     with open_cluster(kubeconfig, context, namespace) as cluster:
         installation = Installation(cluster, seconds)
         session = Session(installation, flags, terminal, Credentials(installation, flags, terminal))
-        Init(session, options).run(list(dict.fromkeys([*(nodes or ()), *flags.nodes])))
+        Init(session, options).run(list(dict.fromkeys([*(nodes or ()), *flags.nodes])), address or "")
 
 
 app = single_command_app(init)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init import discovery
 from homelab_autoscaler.cli.init.answers import contradicts, convert
+from homelab_autoscaler.cli.init.machine import machine_name, probe_host
 from homelab_autoscaler.install.machine_setup import activity_check_commands
 from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, field_schema
 
@@ -28,20 +29,26 @@ def define_check(session: Session, slot: Node, *, requested: bool) -> JsonObject
     Raises:
         UsageError: A setting is missing or invalid.
     """
-    node, terminal = slot.spec.kubernetes_node_name, session.terminal
+    node, terminal = machine_name(slot), session.terminal
     if _driver_settings(slot, "talos"):
         terminal.print(f"  {slot.name} gets no activity check, because Talos has no SSH server.")
         return None
     flags = session.flags.settings(node, ACTIVITY_CHECK)
     logins = [login for login in _driver_settings(slot, "ssh") if not login.get("otherHost")]
     question = f"  Keep {slot.name} on while a person or a program uses it? This needs SSH on the machine."
-    if not (logins or requested or flags or terminal.confirm(question, default=False)):
-        terminal.print(f"  {slot.name} can be powered off while it is in use. To prevent that, add --activity-check.")
+    outcome = "can be powered off while it is in use"
+    if slot.spec.probe:
+        question = f"  Power {slot.name} off when no person or program uses it? This needs SSH on the machine."
+        outcome = "stays on when it is idle"
+    if not (logins or requested or flags or terminal.confirm(question, default=bool(slot.spec.probe))):
+        terminal.print(f"  {slot.name} {outcome}. To prevent that, add --activity-check.")
         return None
     settings: JsonObject = {
         name: login[name] for login in logins[:1] for name in ("host", "port", "hostKey") if name in login
     }
     settings |= {"user": _setting({}, "user"), "secretName": f"{slot.group}-activity-check"} | flags
+    if host := probe_host(slot):
+        settings.setdefault("host", host)
     _discover_server(session, node, settings)
     if not settings.get("allowSharedUser") and any(login.get("user", "root") == settings["user"] for login in logins):
         risk = (
@@ -65,7 +72,7 @@ def prepare_check(session: Session, slot: Node) -> str:
     settings, credentials = slot.spec.activity_check.ssh if slot.spec.activity_check else None, session.credentials
     if not settings:
         return ""
-    if contradicts(ACTIVITY_CHECK, settings, session.flags.settings(slot.spec.kubernetes_node_name, ACTIVITY_CHECK)):
+    if contradicts(ACTIVITY_CHECK, settings, session.flags.settings(machine_name(slot), ACTIVITY_CHECK)):
         raise UsageError(
             f"{slot.name} already has another activity check, and init does not overwrite it. Edit spec.activityCheck "
             "in its YAML file and apply the file with kubectl."

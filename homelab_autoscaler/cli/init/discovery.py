@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import secrets
 import socket
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
@@ -20,13 +20,16 @@ from homelab_autoscaler.power.transport.tls import allow_legacy_tls, unverified_
 from homelab_autoscaler.runtime import ApiError
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from types import ModuleType
 
     from homelab_api.core import CoreNode
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.init.installation import Installation
+    from homelab_autoscaler.cli.init.machine import Machine
 
 _TLS_TIMEOUT: Final = 10.0
+POLL_INTERVAL: Final = 0.5
 
 
 class DiscoveryError(Exception):
@@ -73,8 +76,8 @@ def certificate_fingerprint(url: str) -> str:
     return hashlib.sha256(certificate).hexdigest()
 
 
-def lookup_slot(node: CoreNode, wake_on_lan: JsonObject, sender: CoreNode | None = None) -> JsonObject:
-    """Return a temporary slot with which the operator looks up the node's MAC address.
+def lookup_slot(machine: Machine, wake_on_lan: JsonObject, sender: CoreNode | None = None) -> JsonObject:
+    """Return a temporary slot with which the operator looks up the machine's MAC address.
 
     The real slot cannot be used, because with a wrong MAC address it could be powered off and never wake again. This
     slot cannot be claimed, and neither its node nor its shutdown host exists.
@@ -88,7 +91,7 @@ def lookup_slot(node: CoreNode, wake_on_lan: JsonObject, sender: CoreNode | None
         "metadata": {
             "name": name,
             "labels": {names.LABEL_GROUP: name},
-            "annotations": {names.ANNOTATION_LAST_ADDRESS: node.internal_ip},
+            "annotations": {names.ANNOTATION_LAST_ADDRESS: machine.ip},
         },
         "spec": {
             "kubernetesNodeName": f"{name}.invalid",
@@ -98,28 +101,55 @@ def lookup_slot(node: CoreNode, wake_on_lan: JsonObject, sender: CoreNode | None
     }
 
 
-def mac_address(installation: Installation, node: CoreNode, wake_on_lan: JsonObject) -> str:
-    """Return the node's MAC address, as seen from a node that will send the wake packets. Raises DiscoveryError."""
+def mac_address(installation: Installation, machine: Machine, wake_on_lan: JsonObject) -> str:
+    """Return the machine's MAC address, as seen from a node that will send the wake packets. Raises DiscoveryError."""
     hint = "`ip link` on the machine shows the address"
-    if not node.internal_ip:
+    if not machine.ip:
         raise DiscoveryError(f"the node has no IP address. {hint}")
     # A node cannot look up its own address, so the Job must not run on the machine.
-    others = [other for other in installation.nodes.values() if other.name != node.name]
+    others = [other for other in installation.nodes.values() if other.name != machine.name]
     lan = wake_on_lan.get("lan", "true")
     senders = [other for other in others if other.metadata.labels.get(names.LABEL_LAN) == lan]
     senders += [other for other in others if other.name in installation.operator_nodes]
-    body = lookup_slot(node, wake_on_lan, next(iter(senders), None))
-    client, namespace, name = installation.client, installation.namespace, body["metadata"]["name"]
-    with ExitStack() as cleanup:
-        try:
-            # The operator probes only slots that are in a pool.
-            client.create_json(Group, {"metadata": {"name": name}, "spec": {"maxSize": 0}}, namespace)
-            cleanup.callback(client.delete, Group, name, namespace)
-            slot = client.create_json(Node, body, namespace)
-            cleanup.callback(client.delete, Node, name, namespace)
-        except ApiError as error:
-            raise DiscoveryError(f"the lookup was rejected ({error}). {hint}") from error
-        result = probe_devices(client, installation.clock, [slot], installation.timeout, MAC_PROBE_PREFIX)[name]
+    body = lookup_slot(machine, wake_on_lan, next(iter(senders), None))
+    try:
+        with _temporary_slot(installation, body) as slot:
+            client, clock = installation.client, installation.clock
+            result = probe_devices(client, clock, [slot], installation.timeout, MAC_PROBE_PREFIX)[slot.name]
+    except ApiError as error:
+        raise DiscoveryError(f"the lookup was rejected ({error}). {hint}") from error
     if result.mac_address:
         return result.mac_address
     raise DiscoveryError(f"{result.message.rstrip('.')}. {hint}")
+
+
+def probe_from_cluster(installation: Installation, probe: JsonObject) -> Node:
+    """Return a slot whose status has the operator's result for `probe`, or none after a timeout. Raises ApiError.
+
+    The slot is temporary, cannot be claimed and has no shutdown.
+    """
+    name, clock = f"probe-{secrets.token_hex(3)}", installation.clock
+    startup = {"http": {"address": f"http://{name}.invalid", "powerOn": {"path": "/"}}}
+    body = {
+        "metadata": {"name": name, "labels": {names.LABEL_GROUP: name}},
+        "spec": {"probe": probe, "paused": True, "power": {"startup": startup}},
+    }
+    deadline = clock.monotonic() + installation.timeout
+    with _temporary_slot(installation, body):
+        while True:
+            slot = installation.client.get(Node, name, installation.namespace)
+            if slot.status.probe or clock.monotonic() >= deadline:
+                return slot
+            clock.sleep(POLL_INTERVAL)
+
+
+@contextmanager
+def _temporary_slot(installation: Installation, body: JsonObject) -> Iterator[Node]:
+    client, namespace, name = installation.client, installation.namespace, body["metadata"]["name"]
+    with ExitStack() as cleanup:
+        # The operator probes only slots that are in a pool.
+        client.create_json(Group, {"metadata": {"name": name}, "spec": {"maxSize": 0}}, namespace)
+        cleanup.callback(client.delete, Group, name, namespace)
+        slot = client.create_json(Node, body, namespace)
+        cleanup.callback(client.delete, Node, name, namespace)
+        yield slot

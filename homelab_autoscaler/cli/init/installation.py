@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease
+from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
@@ -88,11 +89,17 @@ class Installation:
         ready = self.nodes[node_name].condition("Ready") if node_name in self.nodes else None
         return ready is not None and ready.status == "True"
 
+    def needs_keeping_on(self, slot: Node) -> bool:
+        """Return whether a new slot's machine is running and could be powered off. A probe has already succeeded."""
+        return slot.spec.has_shutdown if slot.spec.probe else self.is_ready(slot.spec.kubernetes_node_name)
+
     def check_available(self, name: str, pool: str) -> None:
         """Raise UsageError unless the node can be added to a pool."""
         node = self.nodes.get(name)
         if node is None:
-            hint = did_you_mean(name, list(self.nodes)) or "`kubectl get nodes` lists the nodes."
+            hint = did_you_mean(name, list(self.nodes)) or (
+                "`kubectl get nodes` lists the nodes. For a machine that is not a node, add --address HOST."
+            )
             raise UsageError(f'node "{name}" not found. {hint}')
         if not (reason := self.unavailable_reason(node)):
             return
@@ -153,7 +160,19 @@ class Installation:
             if any(cause.field == "spec.power.startup.wakeOnLan" for cause in error.causes()):
                 raise CommandError(
                     "Wake-on-LAN is disabled in this installation. Set the Helm value wakeOnLan.enabled=true, or add "
-                    "the Kustomize component wake-on-lan. With Helm, run this in the repository:\n"
-                    "  helm upgrade homelab-autoscaler charts/homelab-autoscaler --namespace "
-                    f"{self.operator_namespace} --reuse-values --set wakeOnLan.enabled=true --wait"
+                    f"the Kustomize component wake-on-lan. {self.describe_helm_upgrade('wakeOnLan.enabled=true')}"
                 ) from error
+
+    def describe_helm_upgrade(self, value: str) -> str:
+        """Return the instruction that sets a Helm value, which is written as `NAME=VALUE`."""
+        return (
+            "With Helm, run this in the repository:\n  helm upgrade homelab-autoscaler charts/homelab-autoscaler "
+            f"--namespace {self.operator_namespace} --reuse-values --set {value} --wait"
+        )
+
+    def allowed_probes(self) -> list[str]:
+        """Return the Helm value `probes.allowed` of the running operator."""
+        deployments = self.client.list(Deployment, self.operator_namespace).items
+        templates = filter(None, (deployment.spec.template for deployment in deployments))
+        flags = (flag for template in templates for container in template.spec.containers for flag in container.args)
+        return [flag.partition("=")[2] for flag in flags if flag.startswith("--allowed-probe=")]

@@ -39,7 +39,7 @@ def create_from_file(installation: Installation, kind: type[KubeObject], body: J
     """Create a Group or slot. The machine of a slot, if it is running, stays on until its power test passes."""
     namespace, now = installation.namespace, installation.clock.now()
     annotations = body["metadata"].get("annotations", {}) | {_LAST_APPLIED: json.dumps(body)}
-    is_running = kind is Node and installation.is_ready(body["spec"]["kubernetesNodeName"])
+    is_running = kind is Node and installation.needs_keeping_on(Node.from_json(body))
     if is_running:
         # One write creates the slot and requests its claim, so an interrupt cannot separate them.
         annotations |= PowerTest(now - timedelta(seconds=1), untested=True).to_annotation()

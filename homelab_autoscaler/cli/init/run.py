@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import typer
 from pydantic import ValidationError
@@ -29,10 +29,13 @@ from homelab_autoscaler.cli.init.autoscaling import (
     describe_power_off,
     wake_for,
 )
-from homelab_autoscaler.cli.init.discovery import lookup_slot
+from homelab_autoscaler.cli.init.discovery import POLL_INTERVAL, lookup_slot
+from homelab_autoscaler.cli.init.machine import Machine, index_slots, machine_name
 from homelab_autoscaler.cli.init.ownership import add_to_slot, create_from_file, find_gitops_tool
 from homelab_autoscaler.cli.init.preview import preview_pods
+from homelab_autoscaler.cli.init.selection import Selection
 from homelab_autoscaler.cli.init.settings import DeviceForm
+from homelab_autoscaler.cli.init.standalone import describe_machine
 from homelab_autoscaler.cli.init.verification import (
     check_access,
     offer_power_tests,
@@ -42,12 +45,11 @@ from homelab_autoscaler.cli.init.verification import (
 from homelab_autoscaler.cli.init.watts import ask_watts
 from homelab_autoscaler.cli.yaml_files import add_to_spec, as_yaml, read_documents
 from homelab_autoscaler.install import machine_setup
-from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name
-from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, PowerMethod, suggested_methods
+from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name, slot_with_spec
+from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, NO_SHUTDOWN
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
-from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -57,21 +59,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.init.settings import Session
     from homelab_autoscaler.install.power_method import Operation
     from homelab_autoscaler.power.request import DriverStep
-
-_POLL_INTERVAL: Final = 0.5
-_METHOD_DESCRIPTIONS: Final = {
-    "wakeOnLan+ssh": "Wake-on-LAN, shut down over SSH (most PCs)",
-    "ssh+ssh": "a command on another host, such as a hypervisor or a router",
-    "ipmi": "a server's BMC with IPMI",
-    "redfish": "a server's BMC with Redfish (iDRAC, iLO, OpenBMC), or PiKVM",
-    "amt": "Intel AMT (vPro). Without Intel LMS on the machine, enter amt+ssh",
-    "plug+ssh": "a Shelly, Tasmota or Home Assistant plug. For a button or script, enter plug",
-    "mqtt+ssh": "a smart plug on MQTT, shut down over SSH",
-    "proxmox": "a Proxmox VE virtual machine",
-    "wakeOnLan+talos": "Wake-on-LAN, shut down through the Talos API",
-    "snmp+ssh": "a PDU outlet or a PoE port, shut down over SSH",
-    "http+ssh": "any HTTP API (ESPHome, Turing Pi, MikroTik). For a power button, enter http",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,31 +95,27 @@ class Init:
         self._to_write: list[JsonObject] = []
         self._added_checks: dict[str, JsonObject] = {}
         """The `spec.activityCheck` that this run adds, by slot name."""
-        self._last_method = suggested_methods()[0]
         in_cluster = [slot for slot in self._installation.slots if slot.namespace == self._installation.namespace]
         self._applied = {slot.name for slot in in_cluster}
         in_file = [Node.from_json(body) for body in self._in_file if body["kind"] == Node.resource.kind]
-        self._slots = {slot.spec.kubernetes_node_name: slot for slot in (*in_file, *in_cluster)}
-        """The slots by node name. The version in the cluster takes precedence."""
+        self._slots = index_slots([*in_file, *in_cluster], self._installation.nodes)
+        """The slots by machine name. The version in the cluster takes precedence."""
+        self._selection = Selection(session, self._slots, options.pool, options.file)
 
-    def run(self, node_names: Sequence[str]) -> None:
-        """Set up the named nodes, or the nodes that the user selects.
+    def run(self, machines: Sequence[str], address: str = "") -> None:
+        """Set up the named machines, the standalone machine at `address`, or the machines that the user selects.
 
         Raises:
             CommandError: The input is incomplete or invalid, or a machine failed a test.
         """
-        if node_names:
-            self._check_selection(node_names)
-        else:
-            node_names = self._select_nodes()
-        if name := min(self._options.watts.keys() - {"", *node_names}, default=None):
-            raise UsageError(f'--watts: "{name}" is not a selected node. Use one of {", ".join(node_names)}.')
-        new_nodes = [name for name in node_names if name not in self._slots]
-        file = self._options.file
-        if new_nodes and not os.access(file if file.exists() else file.parent, os.W_OK):
+        machines = self._selection.select(machines, address)
+        if name := min(self._options.watts.keys() - {"", *machines}, default=None):
+            raise UsageError(f'--watts: "{name}" is not a selected node. Use one of {", ".join(machines)}.')
+        new, file = self._selection.new, self._options.file
+        if new and not os.access(file if file.exists() else file.parent, os.W_OK):
             raise UsageError(f"cannot write {file}. Check its directory, or choose another path with --file.")
-        self._define_group(new_nodes)
-        slots = [self._new_slot(name) if name in new_nodes else self._existing_slot(name) for name in node_names]
+        self._define_group(list(new.values()))
+        slots = [self._new_slot(new[name]) if name in new else self._existing_slot(name) for name in machines]
         slots = [self._with_check(slot) for slot in slots]
         setup = self._setup_blocks(slots)
         self._session.flags.check_all_used()
@@ -148,8 +131,12 @@ class Init:
         if setup and self._terminal.is_interactive:
             self._terminal.ask("\nPress Enter when you have done that", "")
         self._terminal.print()
+        for slot in slots:
+            ip = self._selection.ips.get(slot.name, "")
+            for line in describe_machine(self._installation, slot, self._find_group(slot.group), ip):
+                self._terminal.print(line)
 
-        again = self._installation.command("init", *node_names, *self._options.repeated_flags)
+        again = self._installation.command("init", *machines, *self._options.repeated_flags)
         self._apply_checks([slot for slot in slots if slot.name in self._applied & self._added_checks.keys()], again)
         if unapplied and not self._apply(unapplied):
             self._terminal.print(f"Not applied. Commit {self._options.file} to Git, or apply and test it with:")
@@ -189,57 +176,18 @@ class Init:
                 raise UsageError(f"{location} is invalid. Fix it, or choose another --file: {error}") from error
         return bodies
 
-    def _select_nodes(self) -> list[str]:
-        """List the nodes and return those that the user selects."""
-        nodes, terminal = self._installation.nodes, self._terminal
-        available = []
-        rows = [("NODE", "ADDRESS", "CAN BE MANAGED")]
-        for name in sorted({*nodes, *self._slots}, key=natural_key):
-            if name in self._slots:
-                slot = self._slots[name]
-                note = f"already in {f'pool {slot.group}' if slot.name in self._applied else self._options.file}"
-            elif reason := self._installation.unavailable_reason(nodes[name]):
-                note = f"no, it {reason}"
-            else:
-                note = "yes"
-                available.append(name)
-            rows.append((name, nodes[name].internal_ip if name in nodes else "", note))
-        widths = [max(len(row[column]) for row in rows) for column in range(2)]
-        for name, address, note in rows:
-            terminal.print(f"{name:{widths[0]}}   {address:{widths[1]}}   {note}")
-        if not terminal.is_interactive:
-            example = available[0] if available else "NODE"
-            raise UsageError(
-                "no node selected. Without a terminal, name the nodes and their power method, for example:\n"
-                f"  {self._installation.command('init', example, '--power=wakeOnLan+ssh', '--apply')}"
-            )
-
-        def ask() -> list[str]:
-            answer = terminal.ask("\nWhich nodes should be powered on and off? (names, or all)")
-            selected = available if answer == "all" else list(dict.fromkeys(answer.replace(",", " ").split()))
-            if not selected:
-                raise UsageError("no node selected. Enter the name of a node.")
-            self._check_selection(selected)
-            return selected
-
-        return terminal.retry(ask)
-
-    def _check_selection(self, node_names: Sequence[str]) -> None:
-        for name in node_names:
-            if name not in self._slots:
-                self._installation.check_available(name, self._options.pool)
-
     def _find_group(self, name: str) -> Group | None:
         """Return the Group from the cluster, or else from the file."""
         bodies = (body for body in (*self._in_file, *self._to_write) if body["kind"] == Group.resource.kind)
         in_file = (Group.from_json(body) for body in bodies if body["metadata"]["name"] == name)
         return self._installation.groups.get(name) or next(in_file, None)
 
-    def _define_group(self, new_nodes: Sequence[str]) -> None:
+    def _define_group(self, new: Sequence[Machine]) -> None:
         installation, pool, choice = self._installation, self._options.pool, self._options.autoscaling
-        nodes = [installation.nodes[name] for name in new_nodes]
+        nodes = [machine.node for machine in new if machine.node]
         group = self._find_group(pool)
-        if group is None and nodes:
+        if group is None and new:
+            choice = choice or (None if nodes else Autoscaling.WAKE_ON_DEMAND)
             choice = choice or choose_autoscaling(self._terminal, has_cluster_autoscaler=installation.has_autoscaler)
             body = group_manifest(pool, installation.namespace, nodes, choice.wake_for)
             installation.validate(Group, body)
@@ -267,88 +215,73 @@ class Init:
                     f'pool "{pool}" would power the new machines off, because it has no Group with '
                     "spec.adoptRunningMachines: true. Set that field, or choose another pool with --pool."
                 )
-            size = sum(slot.group == pool for slot in self._slots.values())
+            size = sum(slot.group == pool and not slot.spec.probe for slot in self._slots.values())
             if group.spec.max_size is not None and group.spec.max_size < size:
                 self._terminal.print(f"Pool {pool} has {size} machines. Raise its spec.maxSize to use all of them.")
 
-    def _new_slot(self, node_name: str) -> Node:
-        installation, pool, node = self._installation, self._options.pool, self._installation.nodes[node_name]
-        name = slot_name(node_name, {slot.name for slot in self._slots.values()})
+    def _new_slot(self, machine: Machine) -> Node:
+        installation, pool, node = self._installation, self._options.pool, machine.node
+        name = slot_name(machine.name, {slot.name for slot in self._slots.values()})
         secrets = self._session.credentials.new
         secrets_before = set(secrets)
 
         def define() -> JsonObject:
             for rejected in set(secrets) - secrets_before:  # From an earlier attempt.
                 del secrets[rejected]
-            method = self._session.flags.method(node_name) or self._ask_method(node_name)
+            method = self._selection.power_method(machine)
             if method.on == "wakeOnLan":
-                installation.check_wake_on_lan_enabled(lookup_slot(node, {}))
-            self._terminal.print(f"Configuring {node_name} with {method}")
+                installation.check_wake_on_lan_enabled(lookup_slot(machine, {}))
+            self._terminal.print(f"Configuring {machine.name} with {method}")
             power = method.build(
-                lambda driver, operation: DeviceForm(self._session, node, method, driver, operation).fill(name, pool)
+                lambda driver, operation: DeviceForm(self._session, machine, method, driver, operation).fill(name, pool)
             )
             shutdown = power.get("shutdown", {})
             if any(machine_setup.suspends(step.get("ssh", {})) for step in shutdown.get("sequence", [shutdown])):
-                power["sleep"] = Sleep.RESTART.value
-            body = slot_manifest(node, name, pool, installation.namespace, power)
+                power["sleep"] = (Sleep.RESTART if node else Sleep.KEEP_NODE).value
+            if node:
+                body = slot_manifest(node, name, pool, installation.namespace, power)
+            else:
+                body = slot_with_spec(name, pool, installation.namespace, {"probe": machine.probe, "power": power})
             self._check_devices(Node.from_json(body))
             installation.validate(Node, body)
             return body
 
         body = self._terminal.retry(define)
         watts = self._options.watts
-        body["spec"]["watts"] = {"idle": watts.get(node_name) or watts.get("") or ask_watts(self._terminal, node)}
+        body["spec"]["watts"] = {"idle": watts.get(machine.name) or watts.get("") or ask_watts(self._terminal, node)}
         self._to_write.append(body)
-        self._slots[node_name] = Node.from_json(body)
-        return self._slots[node_name]
+        self._slots[machine.name] = Node.from_json(body)
+        return self._slots[machine.name]
 
     def _check_devices(self, slot: Node) -> None:
         """Raise UsageError if another slot uses the same device. The webhook cannot see slots that are not applied."""
         for conflict in find_device_conflicts(slot, index_by_device(self._slots.values())):
             raise UsageError(
                 f"{slot.name}: {conflict.path}: {conflict.problem}. Give each machine its own device, for example "
-                f"with --set {slot.spec.kubernetes_node_name}:DRIVER.FIELD=VALUE."
+                f"with --set {machine_name(slot)}:DRIVER.FIELD=VALUE."
             )
 
-    def _ask_method(self, node_name: str) -> PowerMethod:
-        if not self._terminal.is_interactive:
-            raise UsageError(
-                f"{node_name} needs a power method. Add --power METHOD, or --power {node_name}:METHOD for this node "
-                f"only. Common methods are {', '.join(map(str, suggested_methods()))}."
-            )
-        choices = {str(number): str(method) for number, method in enumerate(suggested_methods(), 1)}
-        self._terminal.print(f"\nHow is {node_name} powered on and off?")
-        for number, method in choices.items():
-            self._terminal.print(f"  {number:>2}  {method:16} {_METHOD_DESCRIPTIONS.get(method, '')}")
-        answer = self._terminal.ask(
-            "Number, or a power-on and a power-off driver such as ipmi+ssh", str(self._last_method)
-        )
-        try:
-            self._last_method = PowerMethod.parse(choices.get(answer, answer))
-        except ValueError as error:
-            raise UsageError(str(error)) from error
-        return self._last_method
-
-    def _existing_slot(self, node_name: str) -> Node:
-        """Return the node's slot, and collect its missing Secrets. Raise UsageError if a flag contradicts the slot."""
-        slot, flags = self._slots[node_name], self._session.flags
+    def _existing_slot(self, name: str) -> Node:
+        """Return the machine's slot, and collect its missing Secrets. Raise UsageError if a flag contradicts it."""
+        slot, flags = self._slots[name], self._session.flags
         self._terminal.print(f"Keeping the existing settings of {slot.name}")
-        watts = self._options.watts.get(node_name) or self._options.watts.get("")
+        watts = self._options.watts.get(name) or self._options.watts.get("")
         if watts and (slot.spec.watts is None or slot.spec.watts.idle != watts):
             self._terminal.print(f"Warning: --watts applies only to new machines. Edit spec.watts.idle of {slot.name}.")
         steps = list(_steps(slot))
-        method = flags.method(node_name)
-        differs = method is not None and {method.on, method.off} != {step.driver for _, step in steps}
+        method = flags.method(name)
+        differs = method is not None and {method.on, method.off} - {NO_SHUTDOWN} != {step.driver for _, step in steps}
+        differs |= method is not None and (method.off != NO_SHUTDOWN) != slot.spec.has_shutdown
         for operation, step in steps:
-            differs |= contradicts(step.driver, step.settings, flags.settings(node_name, step.driver, operation))
+            differs |= contradicts(step.driver, step.settings, flags.settings(name, step.driver, operation))
         if differs:
             raise UsageError(
-                f"{node_name} already has other power settings, and init does not overwrite them. Edit the slot "
+                f"{name} already has other power settings, and init does not overwrite them. Edit the slot "
                 f"{slot.name} in its YAML file and apply the file with kubectl."
             )
         for operation, step in steps:
             if secret_name := step.settings.get("secretName"):
-                self._session.credentials.collect(secret_name, node_name, step.driver, operation, step.settings)
+                self._session.credentials.collect(secret_name, name, step.driver, operation, step.settings)
         return slot
 
     def _is_slot(self, name: str, body: JsonObject) -> bool:
@@ -362,7 +295,7 @@ class Init:
 
     def _with_check(self, slot: Node) -> Node:
         """Return the slot with an activity check, if it should get one."""
-        if slot.spec.activity_check or self._options.activity_check is False:
+        if slot.spec.activity_check or self._options.activity_check is False or not slot.spec.has_shutdown:
             return slot
         define = partial(define_check, self._session, slot, requested=bool(self._options.activity_check))
         check = self._find_spec(slot.name, self._in_file).get(ACTIVITY_CHECK) or self._terminal.retry(define)
@@ -424,7 +357,8 @@ class Init:
                 host = settings["host"] if settings.get("otherHost") else slot.name
                 key = self._session.credentials.public_key(settings["secretName"])
                 commands.setdefault(host, {})[machine_setup.ssh_commands(settings, key)] = None
-                if slot.spec.power and slot.spec.power.sleep is Sleep.RESTART and not settings.get("otherHost"):
+                restarts_kubelet = slot.spec.power and slot.spec.power.sleep is Sleep.RESTART and not slot.spec.probe
+                if restarts_kubelet and not settings.get("otherHost"):
                     commands[host][machine_setup.RESTART_KUBELET_COMMANDS] = None
             if check_commands := prepare_check(self._session, slot):
                 commands.setdefault(slot.name, {})[check_commands] = None
@@ -465,10 +399,11 @@ class Init:
 
     def _apply(self, slots: Sequence[Node]) -> bool:
         """Create the slots and their Groups if the user agrees, and wait until the machines are claimed."""
-        groups = list(filter(None, map(self._find_group, sorted({slot.group for slot in slots}))))
+        nodes = [slot for slot in slots if not slot.spec.probe]
+        groups = list(filter(None, map(self._find_group, sorted({slot.group for slot in nodes}))))
         for group in groups:
             self._terminal.print(describe_power_off(group, has_cluster_autoscaler=self._installation.has_autoscaler))
-        for line in preview_pods(self._installation, groups, slots):
+        for line in preview_pods(self._installation, groups, nodes) if nodes else ():
             self._terminal.print(line)
         self._terminal.print("If init applies the file, each running machine stays on until its power test passes.")
         if not self._may_apply(str(self._options.file)):
@@ -486,7 +421,7 @@ class Init:
         client, clock, namespace = self._installation.client, self._installation.clock, self._installation.namespace
         deadline = clock.monotonic() + self._installation.timeout
         for slot in slots:
-            is_on = self._installation.is_ready(slot.spec.kubernetes_node_name)
+            is_on = self._installation.needs_keeping_on(slot)
             while is_on and (current := client.get(Node, slot.name, namespace)).status.phase is not SlotPhase.READY:
                 if clock.monotonic() >= deadline:
                     explain = self._installation.command("explain", slot.name)
@@ -494,7 +429,7 @@ class Init:
                         unreconciled_slots_warning(client, [current], namespace)
                         or f"{slot.name} was applied, but is not ready. Run: {explain}"
                     )
-                clock.sleep(_POLL_INTERVAL)
+                clock.sleep(POLL_INTERVAL)
             self._terminal.print(f"Added {slot.name} to pool {slot.group}.")
 
 

@@ -18,11 +18,11 @@ from homelab_autoscaler.power.ssh_commands import SUDO
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from homelab_api.core import CoreNode
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.init.answers import Flags, Terminal
     from homelab_autoscaler.cli.init.credentials import Credentials
     from homelab_autoscaler.cli.init.installation import Installation
+    from homelab_autoscaler.cli.init.machine import Machine
     from homelab_autoscaler.install.power_method import Operation, PowerMethod
 
 _SSH_USER: Final = "autoscaler"
@@ -50,7 +50,7 @@ class DeviceForm:
     """The settings of one driver of a new machine, while they are being filled in."""
 
     session: Session
-    node: CoreNode
+    machine: Machine
     method: PowerMethod
     driver: str
     operation: Operation
@@ -62,15 +62,15 @@ class DeviceForm:
         Raises:
             UsageError: A flag is invalid, or a value is missing and there is no terminal to ask for it.
         """
-        for name, value in self.session.flags.settings(self.node.name, self.driver, self.operation).items():
+        for name, value in self.session.flags.settings(self.machine.name, self.driver, self.operation).items():
             self._set(name, value)
         schema = driver_schema(self.driver)
         if self.driver == "wakeOnLan":
-            self._discover("mac", lambda: discovery.mac_address(self.session.installation, self.node, self.values))
+            self._discover("mac", lambda: discovery.mac_address(self.session.installation, self.machine, self.values))
         elif self.driver == "ssh":
             self._fill_ssh()
         elif self.driver == "talos":
-            self._discover("node", lambda: self.node.internal_ip)
+            self._discover("node", lambda: self.machine.host)
         for name in (name for name in schema["required"] if name != "secretName"):
             self._ask(name)
         # These drivers have fields that are required only in some configurations.
@@ -97,7 +97,7 @@ class DeviceForm:
         if "secretName" in driver_schema(self.driver)["required"]:
             self.values.setdefault("secretName", default_name)
         name = self.values.get("secretName", default_name)
-        if self.session.credentials.collect(name, self.node.name, self.driver, self.operation, self.values):
+        if self.session.credentials.collect(name, self.machine.name, self.driver, self.operation, self.values):
             self.values["secretName"] = name
 
     def _fill_ssh(self) -> None:
@@ -110,9 +110,9 @@ class DeviceForm:
         if self.values.get("otherHost"):
             self._ask("host", f"Host that runs the {self.operation} command, for example a hypervisor or a router.")
             self._ask("user")
-            self._ask("command", f"Command for the {self.operation} of {self.node.name}.")
+            self._ask("command", f"Command for the {self.operation} of {self.machine.name}.")
         else:
-            self._discover("host", lambda: self.node.internal_ip)
+            self._discover("host", lambda: self.machine.host)
             self.values.setdefault("user", _SSH_USER)  # The setup commands create this user.
         port = self.values.get("port", driver_schema("ssh")["properties"]["port"]["default"])
         self._discover("hostKey", lambda: discovery.host_key(self.values["host"], port))
@@ -203,8 +203,8 @@ class DeviceForm:
         when = "a minute after the shutdown" if shuts_down_first else "without shutting down the operating system"
         if not terminal.confirm(f"  Remove power {when}? Unsaved data can be lost.", default=False):
             raise UsageError(
-                f"{self.driver} would remove power from {self.node.name} {when}. Use --power {self.driver}+ssh with a "
-                f"device that measures power, or accept the risk with --set {self.driver}.cutRunning=true."
+                f"{self.driver} would remove power from {self.machine.name} {when}. Use --power {self.driver}+ssh "
+                f"with a device that measures power, or accept the risk with --set {self.driver}.cutRunning=true."
             )
         self.values["cutRunning"] = True
 
@@ -247,7 +247,7 @@ class DeviceForm:
         if terminal.is_interactive:
             terminal.print(f"  {description}")
             question = f"  {self.driver}.{name}{' (Enter to skip)' if is_optional else ''}"
-            key = (self.node.name, self.driver, self.operation, name)
+            key = (self.machine.name, self.driver, self.operation, name)
 
             def accept(answer: str) -> str:
                 if answer or not is_optional:
@@ -260,5 +260,6 @@ class DeviceForm:
             has_two_forms = self.operation == "shutdown" or self.driver == "ssh"
             scope = self.operation if has_two_forms and self.method.on == self.method.off else self.driver
             raise UsageError(
-                f"{self.node.name} needs {scope}.{name}. {description} Add --set {self.node.name}:{scope}.{name}=VALUE."
+                f"{self.machine.name} needs {scope}.{name}. {description} "
+                f"Add --set {self.machine.name}:{scope}.{name}=VALUE."
             )

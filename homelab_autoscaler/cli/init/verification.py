@@ -46,11 +46,11 @@ def offer_power_tests(session: Session, slots: Sequence[Node]) -> None:
     client, clock, terminal = session.installation.client, session.installation.clock, session.terminal
     failed = []
     for slot in slots:
+        steps = f"powers {slot.name}" if slot.spec.probe else f"drains {slot.name}, and powers it"
         question = (
-            f"\nA power test drains {slot.name}, and powers it off and on. Make sure that you can reach its power "
-            f"button.\nTest {slot.name} now?"
+            f"\nA power test {steps} off and on. Make sure that you can reach its power button.\nTest {slot.name} now?"
         )
-        if has_passed_test(slot) or not terminal.confirm(question, default=False):
+        if has_passed_test(slot) or not slot.spec.has_shutdown or not terminal.confirm(question, default=False):
             continue
         try:
             runner = PowerCycleRunner(client, clock, read_settings(flag_values={}), slot, terminal.print)
@@ -71,6 +71,8 @@ def print_remaining_tests(session: Session, slots: Sequence[Node]) -> None:
         requests = [claim for claim in claims if claim.wants_machine or carries_request(slot, claim)]
         if any(map(awaits_power_test, requests)):
             state = f"The operator keeps {slot.name} on until its power test passes"
+        elif not slot.spec.has_shutdown:
+            state = f"To test that {slot.name} wakes, first suspend it or shut it down"
         elif test and test.untested:
             state = f"The operator completes the power cycle of {slot.name}, then keeps it on until a test passes"
         else:

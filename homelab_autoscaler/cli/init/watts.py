@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.cli.init.answers import Terminal
 
+_STANDALONE_WATTS: Final = 40
 _GPU_RESOURCES: Final = ("nvidia.com/gpu", "amd.com/gpu")
 
 
@@ -43,9 +44,9 @@ def estimate_watts(node: CoreNode) -> int:
     return round(base + per_cpu * float(resources.get("cpu", 4)) + gpu)
 
 
-def ask_watts(terminal: Terminal, node: CoreNode) -> int:
+def ask_watts(terminal: Terminal, node: CoreNode | None) -> int:
     """Return the user's answer, or the estimate if there is no terminal."""
-    estimate = estimate_watts(node)
+    estimate = estimate_watts(node) if node else _STANDALONE_WATTS
     if terminal.is_interactive:
         return terminal.ask_until_valid("  Watts when idle, or Enter for a rough estimate", _parse_watts, str(estimate))
     terminal.print(

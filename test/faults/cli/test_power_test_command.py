@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from virtual.cluster import VirtualClock
 from virtual.drivers import redfish_slot_spec
+from virtual.power_cycle import is_under_test, run_power_test
 from virtual.queries import is_off_and_idle, job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
@@ -16,7 +16,6 @@ from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.doctor.devices import check_power_control
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.power.result import PowerResult
@@ -28,37 +27,6 @@ from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 pytestmark = pytest.mark.faults
-
-
-class ClusterDrivingClock(VirtualClock):
-    """A clock for the CLI that advances the cluster and calls a hook on every sleep."""
-
-    def __init__(self, cluster, on_sleep):
-        super().__init__(cluster.time)
-        self._cluster = cluster
-        self._on_sleep = on_sleep
-
-    def sleep(self, seconds, stop=None):
-        self._cluster.run(seconds)
-        self._on_sleep()
-
-
-def run_power_test(cluster, on_sleep=lambda: None, *, confirmed=True):
-    """Run the test. `on_sleep` is called only after the initial probe, once the slot was annotated."""
-    started = False
-
-    def after_start():
-        nonlocal started
-        started = started or is_under_test(cluster)
-        if started:
-            on_sleep()
-
-    clock = ClusterDrivingClock(cluster, after_start)
-    PowerCycleRunner(cluster.client, clock, cluster.settings, cluster.slot()).run(confirmed=confirmed)
-
-
-def is_under_test(cluster):
-    return PowerTest.annotation in cluster.slot().metadata.annotations
 
 
 def ready_claim_calls(cluster):

@@ -415,6 +415,34 @@ def test_smb_counts_only_while_a_file_is_open(machine):
     machine.expect("idle")
 
 
+def test_smb_copy_counts_between_two_files_until_it_is_over(machine):
+    machine.write("/etc/samba/smb.conf", "[global]\nmap to guest = bad user\n[share]\npath = /tmp\nguest ok = yes")
+    machine.run("echo 'read only = no' >>/etc/samba/smb.conf; truncate -s 2M /tmp/photo")
+    machine.run("mkdir -p /var/lib/samba/private /var/log/samba /run/samba; smbd")
+    machine.until("ss -ltn | grep :445")
+    client = machine.start("smbclient -N //127.0.0.1/share")
+    machine.type("put /tmp/photo first")
+    machine.until("cmp /tmp/photo /tmp/first")
+    machine.expect("in use: nobody read or wrote files over SMB")
+    machine.run("touch -d '5 minutes ago' /run/homelab-activity-check.smb-*")
+    assert machine.answer() == "idle"
+    machine.type("put /tmp/photo second")
+    machine.expect("in use: nobody read or wrote files over SMB")
+    machine.run(f"kill {client}")
+    machine.expect("idle")
+
+
+def test_rsync_daemon_counts_only_with_a_client(machine):
+    machine.write("/run/rsyncd.conf", "[share]\npath = /tmp\nread only = no")
+    machine.run("rsync --daemon --config=/run/rsyncd.conf </dev/null")
+    machine.until("ss -ltn | grep :873")
+    assert machine.answer() == "idle"
+    client = machine.start("rsync --bwlimit=1 /bin/bash rsync://127.0.0.1/share")
+    machine.expect("in use: nobody is running rsync")
+    machine.run(f"kill -KILL {client}")
+    machine.expect("idle")
+
+
 ISCSI = "/sys/kernel/config/target/iscsi/iqn.nas/tpgt_1"
 ZPOOL = "/usr/local/bin/zpool"
 

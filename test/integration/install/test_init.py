@@ -3,6 +3,7 @@
 import hashlib
 import json
 import re
+import socket
 import ssl
 import subprocess
 import sys
@@ -98,7 +99,7 @@ class Lab:
 
 @pytest.fixture(scope="module")
 def operator(installed):
-    with installed.manager("--wake-on-lan", "--probe-after=0"):
+    with installed.manager("--wake-on-lan", "--probe-after=0", "--allowed-probe=127.0.0.0/8"):
         yield installed
 
 
@@ -614,3 +615,60 @@ def test_incomplete_installation_is_reported_with_the_fix(tmp_path):
             assert "--set wakeOnLan.enabled=true" in lab.init(*flags, code=1).stderr
         cluster.kubectl("delete", "crd", "nodes.infra.homecluster.dev")
         assert "helm install" in lab.init(*flags, code=1).stderr
+
+
+@pytest.mark.exhaustive
+@pytest.mark.partners
+def test_standalone_machine_is_written_for_git_then_applied_and_kept_on(lab):
+    nas = f"{lab.pool}-nas"
+    with lab.device(FreshMachine) as sshd, socket.create_server(("127.0.81.1", 0)) as service:
+        settings = ["wakeOnLan.mac=52:54:00:81:00:01", "ssh.host=localhost", f"ssh.port={sshd.port}", "ssh.user=root"]
+        address = f"--address=127.0.81.1:{service.getsockname()[1]}"
+        flags = [nas, address, "--power=wol+ssh", *(f"--set={text}" for text in settings)]
+
+        first = lab.init(*flags).stdout
+        written = lab.file.read_text()
+        assert (lab.names(Node), lab.group_in_file()["wakeOnDemand"]["pods"]) == (set(), "All")
+        assert lab.slots_in_file()[nas].keys() == {"probe", "power", "watts", "activityCheck"}
+        (block,) = re.findall(r"(?ms)^sudo sh .*?(?=^# Enable Wake-on-LAN)", first)
+        sshd.set_up(f"{block}EOF")
+        later = lab.init(nas, "--apply").stdout + lab.init(*flags, "--apply").stdout
+
+        assert re.search(f"(PASS|WARN)  {nas}: .*logged in", later)
+        assert not re.search(r"(?i)\b(node|drain|kubelet)", (first + later).replace(block, ""))
+        assert f"already has the slot {nas}" in lab.init("other", address, code=2).stderr
+        assert (lab.file.read_text(), lab.claim_sources(), sshd.commands()) == (written, {nas: "Manual"}, [])
+
+
+@pytest.mark.exhaustive
+def test_dialogue_adds_a_machine_that_is_only_woken(lab):
+    name, node = f"{lab.pool}-mac", lab.machine("node")
+    with socket.create_server(("127.0.81.2", 0)) as service:
+        screen = lab.init_in_terminal(
+            ("Which nodes", f"127.0.81.2:{service.getsockname()[1]}"),
+            ("Name of the machine", node),
+            ("Name of the machine", name),
+            ("Number", "wol+none"),
+            ("Watts", ""),
+            ("Press Enter", ""),
+            ("Apply", ""),
+            flags=["--set=wakeOnLan.mac=52:54:00:81:00:02"],
+        )
+    assert "first suspend it" in screen
+    assert lab.slots_in_file()[name]["power"].keys() == {"startup"}
+    assert "Manual" not in lab.claim_sources().values()
+    assert re.search(f"(?s){name} +127.0.81.2 +already in pool.*{node} .* yes", lab.init(code=2).stdout)
+    assert "needs a shutdown" in lab.init(node, "--power=wol+none", code=2).stderr
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("address", "message"),
+    [("127.0.81.3:1", "does not respond"), ("192.0.2.251", "--set 'probes.allowed={192.0.2.251}'")],
+)
+def test_address_that_cannot_be_probed_adds_nothing(lab, address, message):
+    assert message in lab.init(address, "--power=wol+ssh", "--apply", code=1).stderr
+    assert not lab.file.exists()
+    slots = lab.cluster.client.list(Node, POOLS_NAMESPACE).items
+    assert all(slot.deleting for slot in slots if slot.name.startswith("probe-"))

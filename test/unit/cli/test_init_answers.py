@@ -5,8 +5,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init.answers import Terminal, convert
+from homelab_autoscaler.cli.init.machine import index_slots
 from homelab_autoscaler.cli.init.settings import DeviceForm, Session
+from homelab_autoscaler.cli.init.standalone import parse_address
 from homelab_autoscaler.cli.yaml_files import add_to_spec
 
 
@@ -40,3 +44,29 @@ def test_invalid_answer_repeats_only_its_question(monkeypatch, capsys):
 )
 def test_field_is_added_to_a_file_only_if_nothing_else_changes(text, expected):
     assert add_to_spec(text, lambda body: body["kind"] == "A", {"b": 2}) == expected
+
+
+@pytest.mark.parametrize(
+    ("address", "probe"),
+    [
+        ("NAS.lan.", {"tcpSocket": {"host": "nas.lan", "port": 22}}),
+        ("fd00::5", {"tcpSocket": {"host": "fd00::5", "port": 22}}),
+        ("[fd00::5]:445", {"tcpSocket": {"host": "fd00::5", "port": 445}}),
+        ("https://pve?a=1", {"httpGet": {"host": "pve", "port": 443, "path": "/?a=1", "scheme": "HTTPS"}}),
+    ],
+)
+def test_address_becomes_a_probe(address, probe):
+    assert parse_address(address) == probe
+
+
+@pytest.mark.parametrize(
+    "address", [":22", "nas:0", "nas:x", "smb://nas", "root@nas", "10.0.0.0/24", "10.0.0.256", "["]
+)
+def test_invalid_address_is_rejected(address):
+    with pytest.raises(UsageError, match="is invalid: use"):
+        parse_address(address)
+
+
+def test_standalone_slots_hide_neither_each_other_nor_a_node():
+    slots = [Node.from_json({"metadata": {"name": name}, "spec": {"probe": parse_address(name)}}) for name in "ab"]
+    assert index_slots(slots, nodes=["b"]).keys() == {"a", "slot/b"}

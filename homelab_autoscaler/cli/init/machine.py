@@ -1,0 +1,54 @@
+"""A machine that `init` adds: a node, or a standalone machine that is known by its address."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+    from homelab_api.core import CoreNode
+    from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1 import Node
+
+
+@dataclass(frozen=True, slots=True)
+class Machine:
+    """A running machine without a slot. It has either a `node` or a `probe`.
+
+    Attributes:
+        name: Its name in arguments and flags.
+        host: The default host of its drivers, or "" if there is none.
+        ip: Its IP address, or "" if that is unknown.
+    """
+
+    name: str
+    host: str
+    ip: str
+    node: CoreNode | None = None
+    probe: JsonObject | None = None
+
+    @classmethod
+    def of_node(cls, node: CoreNode) -> Machine:
+        """Return the machine of a node."""
+        return cls(node.name, node.internal_ip, node.internal_ip, node)
+
+
+def machine_name(slot: Node) -> str:
+    """Return the name of the slot's machine in flags."""
+    return slot.spec.kubernetes_node_name or slot.name
+
+
+def probe_host(slot: Node) -> str:
+    """Return the host of the slot's probe, or "" if it has none."""
+    return slot.spec.probe.target.host if slot.spec.probe and slot.spec.probe.target else ""
+
+
+def index_slots(slots: Sequence[Node], nodes: Collection[str]) -> dict[str, Node]:
+    """Return the slots by machine name. A standalone machine with the name of a node becomes `slot/NAME`."""
+    taken = {*nodes, *(slot.spec.kubernetes_node_name for slot in slots)}
+    return {
+        slot.spec.kubernetes_node_name or (f"slot/{slot.name}" if slot.name in taken else slot.name): slot
+        for slot in slots
+    }

@@ -1,0 +1,140 @@
+"""The first questions of `init`: which machines to add, and how each is powered on and off."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.cli.init.machine import Machine, probe_host
+from homelab_autoscaler.cli.init.standalone import check_probe, find_machine
+from homelab_autoscaler.install.power_method import NO_SHUTDOWN, PowerMethod, suggested_methods
+from homelab_autoscaler.util.sorting import natural_key
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from pathlib import Path
+
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.cli.init.settings import Session
+
+_METHOD_DESCRIPTIONS: Final = {
+    "wakeOnLan+ssh": "Wake-on-LAN, shut down over SSH (most PCs)",
+    "ssh+ssh": "a command on another host, such as a hypervisor or a router",
+    "ipmi": "a server's BMC with IPMI",
+    "redfish": "a server's BMC with Redfish (iDRAC, iLO, OpenBMC), or PiKVM",
+    "amt": "Intel AMT (vPro). Without Intel LMS on the machine, enter amt+ssh",
+    "plug+ssh": "a Shelly, Tasmota or Home Assistant plug. For a button or script, enter plug",
+    "mqtt+ssh": "a smart plug on MQTT, shut down over SSH",
+    "proxmox": "a Proxmox VE virtual machine",
+    "wakeOnLan+talos": "Wake-on-LAN, shut down through the Talos API",
+    "snmp+ssh": "a PDU outlet or a PoE port, shut down over SSH",
+    "http+ssh": "any HTTP API (ESPHome, Turing Pi, MikroTik). For a power button, enter http",
+    "wakeOnLan+none": "only wake a machine that sleeps by itself (Windows, macOS)",
+}
+
+
+class Selection:
+    """The machines of one run.
+
+    Attributes:
+        new: The selected machines that have no slot, by name.
+        ips: The addresses at which standalone machines have responded in this run, by name.
+    """
+
+    def __init__(self, session: Session, slots: Mapping[str, Node], pool: str, file: Path) -> None:
+        self._session = session
+        self._installation = session.installation
+        self._terminal = session.terminal
+        self._slots = slots
+        self._pool = pool
+        self._file = file
+        self._last_method = suggested_methods()[0]
+        self.new: dict[str, Machine] = {}
+        self.ips: dict[str, str] = {}
+
+    def select(self, names: Sequence[str], address: str = "") -> list[str]:
+        """Return the names of the machines. Ask if there are neither names nor an address. Raises CommandError."""
+        if not (names or address):
+            return self._ask_machines()
+        self.new, known = {}, [*self._slots, *self._installation.nodes]
+        if not address and len(names) == 1 and names[0] not in known and re.search("[.:]", names[0]):
+            self._terminal.print(f'No node has the name "{names[0]}", so it is used as an address.')
+            names, address = [], names[0]
+        if address and len(names) > 1:
+            raise UsageError(f"--address describes one machine, not {', '.join(names)}. Run init once for each.")
+        found = find_machine(self._session, self._slots, "".join(names), address) if address else None
+        names = [found.name] if found else list(names)
+        for name in names:
+            if slot := self._slots.get(name):
+                if slot.spec.probe and slot not in self._installation.slots:
+                    self.ips[slot.name] = check_probe(self._session, slot.spec.probe.to_json())
+            elif found:
+                self.new[name], self.ips[name] = found, found.ip
+            else:
+                self._installation.check_available(name, self._pool)
+                self.new[name] = Machine.of_node(self._installation.nodes[name])
+        return names
+
+    def _ask_machines(self) -> list[str]:
+        """List the nodes and return those that the user selects."""
+        nodes, terminal = self._installation.nodes, self._terminal
+        available = []
+        rows = [("NODE", "ADDRESS", "CAN BE MANAGED")]
+        for name in sorted({*nodes, *self._slots}, key=natural_key):
+            if name in self._slots:
+                slot = self._slots[name]
+                note = f"already in {f'pool {slot.group}' if slot in self._installation.slots else self._file}"
+            elif reason := self._installation.unavailable_reason(nodes[name]):
+                note = f"no, it {reason}"
+            else:
+                note = "yes"
+                available.append(name)
+            rows.append((name, nodes[name].internal_ip if name in nodes else probe_host(self._slots[name]), note))
+        widths = [max(len(row[column]) for row in rows) for column in range(2)]
+        for name, address, note in rows:
+            terminal.print(f"{name:{widths[0]}}   {address:{widths[1]}}   {note}")
+        if not terminal.is_interactive:
+            example = available[0] if available else "NODE"
+            raise UsageError(
+                "no node selected. Without a terminal, name the nodes and their power method, for example:\n"
+                f"  {self._installation.command('init', example, '--power=wakeOnLan+ssh', '--apply')}"
+            )
+
+        terminal.print("\nFor a machine that is not a node, such as a NAS, enter its address: HOST or HOST:PORT.")
+
+        def ask() -> list[str]:
+            answer = terminal.ask("\nWhich nodes should be powered on and off? (names, or all)")
+            selected = available if answer == "all" else list(dict.fromkeys(answer.replace(",", " ").split()))
+            if not selected:
+                raise UsageError("no node selected. Enter the name of a node.")
+            return self.select(selected)
+
+        return terminal.retry(ask)
+
+    def power_method(self, machine: Machine) -> PowerMethod:
+        """Return the method from the flags, or else from the user. Raises UsageError."""
+        methods = [*suggested_methods(), *([PowerMethod("wakeOnLan", NO_SHUTDOWN)] if machine.probe else [])]
+        method = self._session.flags.method(machine.name) or self._ask_method(machine.name, methods)
+        if machine.node and method.off == NO_SHUTDOWN:
+            raise UsageError(f"{machine.name} is a node, so it needs a shutdown. Use for example {method.on}+ssh.")
+        return method
+
+    def _ask_method(self, name: str, methods: Sequence[PowerMethod]) -> PowerMethod:
+        if not self._terminal.is_interactive:
+            raise UsageError(
+                f"{name} needs a power method. Add --power METHOD, or --power {name}:METHOD for this machine "
+                f"only. Common methods are {', '.join(map(str, methods))}."
+            )
+        choices = {str(number): str(method) for number, method in enumerate(methods, 1)}
+        self._terminal.print(f"\nHow is {name} powered on and off?")
+        for number, method in choices.items():
+            self._terminal.print(f"  {number:>2}  {method:16} {_METHOD_DESCRIPTIONS.get(method, '')}")
+        answer = self._terminal.ask(
+            "Number, or a power-on and a power-off driver such as ipmi+ssh", str(self._last_method)
+        )
+        try:
+            self._last_method = PowerMethod.parse(choices.get(answer, answer))
+        except ValueError as error:
+            raise UsageError(str(error)) from error
+        return self._last_method

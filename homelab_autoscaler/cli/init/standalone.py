@@ -1,0 +1,187 @@
+"""The steps of `init` that only a standalone machine needs. See docs/use-cases/nas.md."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+from urllib.parse import urlsplit
+
+from homelab_api import names
+from homelab_api.addresses import host_fix
+from homelab_api.conditions import sanitize_message
+from homelab_api.core.storage import NetworkVolume, PersistentVolume, StorageClass
+from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1.probe import Probe, ProbeState
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.init.discovery import probe_from_cluster
+from homelab_autoscaler.cli.init.machine import Machine, probe_host
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.shares import csi_server, server_of
+from homelab_autoscaler.doctor.neighbours import CronJob
+from homelab_autoscaler.runtime import ApiError, Client, KindNotServedError
+from homelab_autoscaler.slot.machine_addresses import canonical_host, find_node_at_address, hosts_of
+from homelab_autoscaler.views.times import format_time_span
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.cli.init.installation import Installation
+    from homelab_autoscaler.cli.init.settings import Session
+
+_DEFAULT_PORTS: Final = {"tcp": 22, "http": 80, "https": 443}
+
+
+def parse_address(address: str) -> JsonObject:
+    """Return the `spec.probe` for `HOST`, `HOST:PORT` or a URL. Raises UsageError."""
+    fix = "use HOST, HOST:PORT or an HTTP URL without a user, for example nas.lan:445"
+    bracketed = f"[{address}]" if ":" in address and not host_fix(address) else address
+    try:
+        url = urlsplit(address if "://" in address else f"tcp://{bracketed}")
+        host, default_port = canonical_host(url.hostname or ""), _DEFAULT_PORTS[url.scheme]
+        port = default_port if url.port is None else url.port
+    except (ValueError, KeyError):
+        raise UsageError(f'the address "{address}" is invalid: {fix}.') from None
+    if host_fix(host) or not port or url.username or (url.scheme == "tcp" and url.path):
+        raise UsageError(f'the address "{address}" is invalid: {host_fix(host) or fix}.')
+    if url.scheme == "tcp":
+        return {"tcpSocket": {"host": host, "port": port}}
+    path = (url.path or "/") + (f"?{url.query}" if url.query else "")
+    return {"httpGet": {"host": host, "port": port, "path": path, "scheme": url.scheme.upper()}}
+
+
+def find_machine(session: Session, slots: Mapping[str, Node], name: str, address: str) -> Machine:
+    """Return the machine at `address`. It has the name of one of `slots` if it was added before.
+
+    Raises:
+        CommandError: The name or the address is taken, or a new machine cannot be probed.
+    """
+    probe, terminal = parse_address(address), session.terminal
+    target = Probe.model_validate(probe).target
+    assert target is not None
+    host, ip = target.host, ""
+    if not any(host in hosts_of(slot) for slot in slots.values()):
+        ip = check_probe(session, probe)
+    for known_name, slot in slots.items():
+        if slot.spec.probe and {host, ip} & hosts_of(slot):
+            if name not in {"", known_name} or slot.spec.probe.target != target:
+                raise UsageError(
+                    f"{host} already has the slot {slot.name}, and init does not overwrite it. Edit spec.probe in its "
+                    f"YAML file, or run: {session.installation.command('init', known_name)}"
+                )
+            return Machine(known_name, host, ip)
+
+    def accept(answer: str) -> str:
+        if answer in {*slots, *session.installation.nodes, *(slot.name for slot in slots.values())}:
+            raise UsageError(f'another machine has the name "{answer}". Use `init NAME --address` with another name.')
+        if not re.fullmatch(r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?", answer):
+            raise UsageError(f'the name "{answer}" is invalid. Use up to 40 lower-case letters, digits and hyphens.')
+        return answer
+
+    default = re.sub(r"[.:_]+", "-", f"machine-{host}" if host == ip else host.partition(".")[0])
+    if not name and terminal.is_interactive:
+        name = terminal.ask_until_valid("Name of the machine", accept, default)
+    return Machine(accept(name or default), host, ip, probe=probe)
+
+
+def check_probe(session: Session, probe: JsonObject) -> str:
+    """Return the IP address at which the machine responds to the operator.
+
+    Raises:
+        CommandError: The address belongs to a node, is not allowed or does not respond.
+    """
+    installation = session.installation
+    slot = Node.from_json({"metadata": {"name": "new"}, "spec": {"probe": probe}})
+    host = probe_host(slot)
+    _reject_node(installation, slot)
+    session.terminal.print(f"Probing {host} from the cluster.")
+    try:
+        slot = probe_from_cluster(installation, probe)
+    except ApiError as error:
+        if "probes.allowed" in error.message:
+            raise _not_allowed(installation, host) from error
+        raise CommandError(f"cannot probe {host}: {error.message}") from error
+    _reject_node(installation, slot)  # A host name has now been resolved.
+    status = slot.status.probe
+    if status is None:
+        raise CommandError(f"the operator did not probe {host} in time. Run: {installation.command('doctor')}")
+    if status.state is ProbeState.NOT_ALLOWED:
+        raise _not_allowed(installation, host)
+    if not status.state.is_up:
+        raise CommandError(
+            f"{host} does not respond to the operator ({status.message}). Nothing was added or powered off. Power the "
+            "machine on and check its firewall, or name an open port with --address HOST:PORT."
+        )
+    return status.address
+
+
+def _reject_node(installation: Installation, slot: Node) -> None:
+    if node := find_node_at_address(slot, installation.nodes.values()):
+        raise UsageError(
+            f"{probe_host(slot)} is the address of the node {node.name}, which must be drained before a power-off. "
+            f"Run: {installation.command('init', node.name)}"
+        )
+
+
+def _not_allowed(installation: Installation, host: str) -> CommandError:
+    allowed = ",".join([*installation.allowed_probes(), host])  # Helm replaces the whole list.
+    return CommandError(
+        f"the operator may not probe {host}. Add it to the Helm value probes.allowed, or to the operator's flag "
+        "--allowed-probe. " + installation.describe_helm_upgrade(f"'probes.allowed={{{allowed}}}'")
+    )
+
+
+def describe_machine(installation: Installation, slot: Node, group: Group | None, ip: str) -> Iterator[str]:
+    """Yield what powers a standalone machine on and off. `ip` is its address, if known. Yield nothing for a node."""
+    if slot.spec.probe is None:
+        return
+    on_demand = group.spec.wake_on_demand if group else None
+    if slot.status.probe and slot.status.probe.message:
+        yield f"The probe of {slot.name} fails: {slot.status.probe.message}"
+    if on_demand is None:
+        yield f"Warning: No pod can wake {slot.name}. Add `wakeOnDemand: {{}}` to the spec of the Group {slot.group}."
+    if not slot.spec.has_shutdown:
+        yield f"The operator only wakes {slot.name}, and never powers it off."
+    elif slot.spec.activity_check is None:
+        yield f"{slot.name} has no activity check, so only a user or a power cut powers it off."
+    elif on_demand:
+        idle = format_time_span(on_demand.idle_timeout)
+        yield f"{slot.name} powers off when no pod has needed it for {idle}, and its activity check finds no use."
+    try:
+        yield from map(sanitize_message, describe_shares(installation.client, slot, ip))
+    except ApiError as error:
+        yield f"Cannot show which volumes use {slot.name}: {error.message}"
+
+
+def describe_shares(client: Client, slot: Node, ip: str) -> Iterator[str]:
+    """Yield which NFS and SMB volumes name the machine, and which do not. Raises ApiError."""
+    users, hosts = defaultdict[str, set[str]](set), {ip, *hosts_of(slot)}
+    for server, user in _list_shares(client):
+        if server:
+            users[server].add(user)
+    for servers, title in (
+        (users.keys() & hosts, f"These NFS and SMB volumes keep {slot.name} on while a pod uses them:"),
+        (users.keys() - hosts, f"These volumes name another server, so they do not wake {slot.name} or keep it on:"),
+    ):
+        if servers:
+            yield title
+            yield from (f"  {server}: {', '.join(sorted(users[server]))}" for server in sorted(servers))
+    if users.keys() - hosts:
+        yield f"If such a server is {slot.name}, add it to spec.probe.aliases of the slot before the power test."
+    yield f"A pod without a volume of {slot.name} needs the annotation {names.ANNOTATION_NEEDS_MACHINES}: {slot.name}"
+
+
+def _list_shares(client: Client) -> Iterator[tuple[str, str]]:
+    """Yield the server of each volume, or "" for other storage, with the object that defines the volume."""
+    for volume in client.list(PersistentVolume).items:
+        yield server_of(volume.spec), f"pv/{volume.name}"
+    for entry in client.list(StorageClass).items:
+        yield csi_server(entry.provisioner, entry.parameters), f"storageclass/{entry.name}"
+    for pod in client.list(PodSummary).items:
+        yield from ((server, f"pod/{pod.key}") for server in pod.state.servers if not pod.ended)
+    with suppress(KindNotServedError):
+        for job in client.list(CronJob).items:  # Most of the time, a CronJob has no pod.
+            for inline in job.spec["jobTemplate"]["spec"]["template"]["spec"].get("volumes", ()):
+                yield server_of(NetworkVolume.model_validate(inline)), f"cronjob/{job.namespace}/{job.name}"
