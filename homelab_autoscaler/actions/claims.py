@@ -27,7 +27,7 @@ from homelab_autoscaler.actions.shed_claims import forget_shed_claim, is_discard
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, awaits_power_test, source_of
+from homelab_autoscaler.claim.sources import DEPENDENCY, MANUAL, MANUAL_POWER_ON, awaits_power_test, source_of
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
@@ -37,7 +37,7 @@ from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.standing_request import find_interrupted_claim
-from homelab_autoscaler.views.power_off import describe_power_off, why_stays_on
+from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -246,7 +246,7 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
             _release_claim(actor, released, slot, outcome, force=force)
         elif force and _force_unclaimed_drain(client, target, claims):
             pods = "" if target.spec.probe else "; pods that cannot be evicted are deleted"
-            outcome.messages.append(f"{target.name} will be powered off{pods}")
+            outcome.messages.append(f"{target.name} will be powered off{power_off_caveat(target, force=True)}{pods}")
     if not outcome.messages:
         raise NotClaimedError(f"{target.name} has no active claim.")
     if slot:
@@ -299,9 +299,12 @@ def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome
     if slot and why_stays_on(slot):
         return
     keep_off = f"run `homelab-autoscaler keep-off {slot_name}`"
+    if need and need.source is DEPENDENCY:
+        outcome.messages.append(f"to power it off, power off {need.description} first")
     if not force:
-        if need and need.is_certain:
-            outcome.messages.append(f"to power it off anyway, {keep_off}")
+        if need and need.is_certain and need.source is not DEPENDENCY:
+            mounts = ", and stop the pods that mount its share" if need.pod and slot and slot.spec.probe else ""
+            outcome.messages.append(f"to power it off anyway, {keep_off}{mounts}")
         return
     if need and need.pod:
         outcome.warn(f"{need.description} needs {slot_name}, and may wake it again. To prevent that, {keep_off}.")

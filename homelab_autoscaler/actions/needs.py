@@ -7,7 +7,15 @@ from typing import TYPE_CHECKING, NamedTuple
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.actions.lookup import find_pool, list_slot_schedules
 from homelab_autoscaler.actions.pods import pods_to_evict
-from homelab_autoscaler.claim.sources import AUTOSCALER, ROLLOUT, SCHEDULE, WAKE_ON_DEMAND, is_in_target, source_of
+from homelab_autoscaler.claim.sources import (
+    AUTOSCALER,
+    DEPENDENCY,
+    ROLLOUT,
+    SCHEDULE,
+    WAKE_ON_DEMAND,
+    is_in_target,
+    source_of,
+)
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.idle import stored_needing_pod
 from homelab_autoscaler.demand.plan import WakePlanner
@@ -15,6 +23,7 @@ from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
@@ -52,6 +61,14 @@ def find_need(actor: Actor, slot: Node) -> Need | None:
     if lookup.is_claim_due(schedules, now):
         return Need(SCHEDULE, SCHEDULE.description)
     claims = actor.client.list(NodeClaim, slot.namespace).items
+    dependents = HostRecord.read(slot).dependents
+    if name := next((claim.slot_name for claim in claims if claim.wants_machine and claim.slot_name in dependents), ""):
+        return Need(DEPENDENCY, f"machine {name}")
+    return _find_pool_need(actor, slot, group, claims)
+
+
+def _find_pool_need(actor: Actor, slot: Node, group: Group | None, claims: list[NodeClaim]) -> Need | None:
+    """Return the pod or the pool's `minSize` that keeps the machine on, or None."""
     current = [claim for claim in claims if claim.slot_name == slot.name and claim.wants_machine]
     is_on_demand = group is not None and group.spec.wake_on_demand is not None
     if group is None or not (is_on_demand or any(source_of(claim) in {WAKE_ON_DEMAND, ROLLOUT} for claim in current)):

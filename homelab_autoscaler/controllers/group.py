@@ -179,7 +179,7 @@ class GroupReconciler:
         """Return the Frozen condition, and publish an event when a freeze starts, changes or ends."""
         existing = find_condition(group.status.conditions, GroupCondition.FROZEN)
         if active_freeze is not None:
-            message = active_freeze.describe("No machine is drained, powered on or powered off, and claims wait")
+            message = active_freeze.describe("No machine is powered on or off, and claims wait")
             frozen = new_condition(GroupCondition.FROZEN, True, active_freeze.cause, message)
             if existing is None or existing.status != "True" or existing.message != frozen.message:
                 is_problem = active_freeze.cause in {FreezeCause.UNREADABLE, FreezeCause.NEWER_SCHEMA}

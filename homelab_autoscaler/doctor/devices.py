@@ -20,7 +20,7 @@ from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_
 from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
-from homelab_autoscaler.views.power_off import why_stays_on
+from homelab_autoscaler.views.power_off import is_wake_only, why_stays_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -87,12 +87,10 @@ def check_activity(state: DoctorState) -> Iterator[Finding]:
     for slot in state.slots:
         key = f"{slot.namespace}/{slot.name}"
         schedules = [entry for entry in state.schedules or () if key in slot_of_scheduled_machine(entry)]
-        if why_stays_on(slot, by_user=False) and not why_stays_on(slot):
-            yield check.warning(
-                "The machine has no activity check, so only a user or a power cut powers it off.",
-                state.name_of(slot),
-                fix="Set spec.activityCheck of the slot.",
-            )
+        if (reason := why_stays_on(slot, by_user=False)) and not is_wake_only(slot):
+            who = "The operator never" if why_stays_on(slot) else "Only a user or a power cut"
+            message = f"{who} powers the machine off, because {reason}."
+            yield check.warning(message, state.name_of(slot), fix="Set spec.activityCheck of the slot.")
         elif slot.spec.activity_check is None and is_reclaimable(slot, schedules):
             yield check.warning(
                 "The machine has killIfCommands but no activity check, so it can be powered off while it is in use.",

@@ -16,6 +16,7 @@ from homelab_autoscaler.doctor.conditions import condition_findings
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import Service
 from homelab_autoscaler.doctor.servers import check_nut_server
+from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.views.text import sentence
 
 if TYPE_CHECKING:
@@ -106,6 +107,6 @@ def check_maintenance(state: DoctorState) -> Iterator[Finding]:
 
 def _machines(state: DoctorState, group: Group) -> Iterator[tuple[Node, CoreNode | None]]:
     nodes = {node.name: node for node in state.nodes}
-    for slot in state.node_slots:
+    for slot in node_slots(state.slots):
         if (slot.namespace, slot.group) == (group.namespace, group.name):
             yield slot, nodes.get(slot.spec.kubernetes_node_name)

@@ -35,6 +35,7 @@ class DoctorCheck(StrEnum):
     BOOT_TIME = "BootTime"
     POWER_CONTROL = "PowerControl"
     PROBES = "Probes"
+    DEPENDENCIES = "Dependencies"
     ACTIVITY = "ActivityCheck"
     SHARED_DEVICES = "SharedDevices"
     POWER_METERS = "PowerMeters"

@@ -8,6 +8,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.meta import join_first
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import LonghornNode, LonghornReplica, texts_at, values_at
+from homelab_autoscaler.slot.node_slots import node_slots
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -31,7 +32,7 @@ def eviction_command(namespace: str, node_name: str) -> str:
 def check_longhorn(state: DoctorState) -> Iterator[Finding]:
     """Report the machines that have a replica or can get one. Without Longhorn, there are no findings."""
     findings = state.neighbours.skipped(_CHECK, LonghornReplica, LonghornNode)
-    findings += (finding for slot in state.node_slots for finding in _check_machine(state, slot))
+    findings += (finding for slot in node_slots(state.slots) for finding in _check_machine(state, slot))
     yield from findings
     if state.neighbours.view.all(LonghornNode) and not findings:
         yield _CHECK.passed("No machine in a pool has a Longhorn replica or allows replica scheduling.")

@@ -18,6 +18,7 @@ from homelab_autoscaler.schedule.status import CANNOT_FOLLOW_REASONS
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.local_storage import StorageReason
+from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, describe_hidden_taints
 from homelab_autoscaler.util.sorting import natural_key
 
@@ -80,9 +81,9 @@ def check_node_names(state: DoctorState) -> Iterator[Finding]:
     """Check for slots whose node name differs from a registered node only by domain or letter case."""
     check = DoctorCheck.NODE_NAMES
     registered = {node.name for node in state.nodes}
-    referenced = {slot.spec.kubernetes_node_name for slot in state.node_slots}
+    referenced = {slot.spec.kubernetes_node_name for slot in node_slots(state.slots)}
     problems = []
-    for slot in state.node_slots:
+    for slot in node_slots(state.slots):
         name = slot.spec.kubernetes_node_name
         similar = [other for other in registered - referenced if _short_hostname(other) == _short_hostname(name)]
         if name not in registered and similar:

@@ -17,6 +17,9 @@ from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import Service, texts_at, values_at
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.slot.depends_on import paths_to_hosts
+from homelab_autoscaler.slot.machine_addresses import hosts_of
+from homelab_autoscaler.views.power_off import why_stays_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -36,7 +39,8 @@ _FIX: Final = "Run the server on a computer outside the pools, and use an addres
 def check_nut_server(state: DoctorState, group: Group) -> Iterator[Finding]:
     """Warn if the pool's NUT server depends on a machine of any pool."""
     address = group.spec.ups.nut.address if group.spec.ups else ""
-    if hosts := _find_machines(state, f"nut://{address}", state.target.operator_namespace or names.DEFAULT_NAMESPACE):
+    found = _find_machines(state, f"nut://{address}", state.target.operator_namespace or names.DEFAULT_NAMESPACE)
+    if hosts := ", ".join(state.name_of(slot) for slot in found if not why_stays_on(slot)):
         message = (
             f"The NUT server {address} runs on {hosts}, which the operator can power off. The UPS is then "
             "unreachable, so the pool stays off after a power cut."
@@ -48,27 +52,33 @@ def check_power_servers(state: DoctorState) -> Iterator[Finding]:
     """Warn if a machine is powered on through a server on a pool's machine, such as an MQTT broker."""
     check = DoctorCheck.POWER_CONTROL
     for slot in state.slots:
+        slots = state.slots_in(slot.namespace)
         for step in driver_steps(slot.spec.power, PowerAction.ON) if slot.spec.power else ():
             address = str(step.settings.get("broker") or step.address)
             if step.driver == "ssh":
                 address = f"ssh://{normalize_host(address)}:{step.settings.get('port', '')}"
-            if step.driver in _SERVER_DRIVERS and (hosts := _find_machines(state, address, slot.namespace)):
-                message = (
-                    f"The server of the {step.driver} driver runs on {hosts}, which the operator can power off. "
-                    f"Without that server, {slot.name} cannot be powered on."
-                )
-                yield check.warning(message, state.name_of(slot), fix=_FIX)
+            found = _find_machines(state, address, slot.namespace) if step.driver in _SERVER_DRIVERS else []
+            hosts = [other for other in found if other.namespace == slot.namespace and other is not slot]
+            if not found or any(host.name in paths_to_hosts(slot, slots.get) for host in hosts):
+                continue
+            message = (
+                f"The server of the {step.driver} driver runs on {', '.join(map(state.name_of, found))}, which can be "
+                f"off. Without that server, {slot.name} cannot be powered on."
+            )
+            name = next((host.name for host in hosts if slot.name not in paths_to_hosts(host, slots.get)), "")
+            fix = f"Add {name} to spec.dependsOn of the slot, or run the server outside the pools."
+            yield check.warning(message, state.name_of(slot), fix=fix if name else _FIX)
 
 
-def _find_machines(state: DoctorState, address: str, namespace: str) -> str:
-    """List the machines that a client in `namespace` needs to reach a URL, or return "" if it needs none."""
+def _find_machines(state: DoctorState, address: str, namespace: str) -> list[Node]:
+    """List the machines that a client in `namespace` needs to reach a URL."""
     try:
         url = urlsplit(address)
         host, port = normalize_host(url.hostname or ""), url.port or _DEFAULT_PORTS.get(url.scheme)
     except ValueError:
-        return ""
+        return []
     if host in _LOCAL_HOSTS:
-        return ""
+        return []
     hosts, nodes = {host}, set[str]()
     is_node = any(host in _addresses_of_node(node) for node in state.nodes)
     for service in state.neighbours.view.all(Service):
@@ -81,11 +91,11 @@ def _find_machines(state: DoctorState, address: str, namespace: str) -> str:
         nodes = set()  # Another node can serve the request.
     if url.scheme == "nut":  # "nas.lan" is the node "nas". A smart plug, however, may be named after its machine.
         hosts |= {entry.partition(".")[0] for entry in hosts}
-    return ", ".join(
-        state.name_of(slot)
+    return [
+        slot
         for slot in state.slots
         if slot.spec.kubernetes_node_name in nodes or not hosts.isdisjoint(_addresses_of_machine(state, slot))
-    )
+    ]
 
 
 def _addresses_of_node(node: CoreNode) -> set[str]:
@@ -95,6 +105,7 @@ def _addresses_of_node(node: CoreNode) -> set[str]:
 def _addresses_of_machine(state: DoctorState, slot: Node) -> Iterator[str]:
     name = slot.spec.kubernetes_node_name
     yield name
+    yield from map(normalize_host, hosts_of(slot))
     yield normalize_host(name.partition(".")[0])  # If the name is an IP address, this matches nothing.
     yield normalize_host(slot.metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS, ""))
     yield from (address for node in state.nodes if node.name == name for address in _addresses_of_node(node))

@@ -30,6 +30,7 @@ from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.schedule.validation import K0SMOTRON
+from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.record import operator_only_annotations
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
@@ -179,15 +180,14 @@ class DoctorState:
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
     neighbours: Neighbours = field(default_factory=Neighbours)
 
-    @property
-    def node_slots(self) -> list[Node]:
-        """The slots whose machines are Kubernetes nodes."""
-        return [slot for slot in self.slots if slot.spec.probe is None]
+    def slots_in(self, namespace: str) -> dict[str, Node]:
+        """Return the slots of a namespace by name."""
+        return {slot.name: slot for slot in self.slots if slot.namespace == namespace}
 
     def expected_rooms(self) -> Iterator[tuple[Node, Group, Room]]:
         """Yield each slot that has a Group, with the labels and taints that its node has when it is ready."""
         view = ClusterView({Group: self.groups, CoreNode: self.nodes})
-        for slot in self.node_slots:
+        for slot in node_slots(self.slots):
             if group := view.group_of(slot):
                 yield slot, group, expected_room(slot, group, view.node_of(slot))
 

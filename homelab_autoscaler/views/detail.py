@@ -22,12 +22,13 @@ from homelab_autoscaler.runtime import ApiError, Client, Clock
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import DeadlineExceededError
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.depends_on import find_dependents
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.views.energy import last_claim_figures
 from homelab_autoscaler.views.explain.details import job_state
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.history import recent_boots, status_transitions
-from homelab_autoscaler.views.machine import group_by_slot
+from homelab_autoscaler.views.machine import find_machine, group_by_slot
 from homelab_autoscaler.views.models import ClaimReport, JobReport, MachineDetail
 from homelab_autoscaler.views.reports import DECISION_KINDS, claim_report, machine_energy, machine_report
 from homelab_autoscaler.views.text import CommandBuilder
@@ -106,7 +107,9 @@ class MachineDetailReader:
             claims=tuple(_claim_reports(machine)) if machine.has_read(NodeClaim) else None,
         )
 
-    def _slot_snapshot(self, machine: MachineObjects, pool_snapshot: PoolSnapshot) -> SlotSnapshot:
+    def _slot_snapshot(
+        self, machine: MachineObjects, pool_snapshot: PoolSnapshot, *, reads_lease: bool = True
+    ) -> SlotSnapshot:
         """Build the slot's state as the controllers see it, which `explain_slot` needs."""
         # None if there is no owning claim, or if it is terminal and no longer has to shut the machine down.
         claim = claim_if_responsible(find_owning_claim(machine.claims))
@@ -114,9 +117,16 @@ class MachineDetailReader:
         node = identities.get_node(recorded_node_name(claim, machine.slot))
         heartbeat = Heartbeat.UNKNOWN
         with contextlib.suppress(ApiError, DeadlineExceededError):
-            heartbeat = read_heartbeat(self._heartbeat, claim, node)
+            heartbeat = read_heartbeat(self._heartbeat, claim, node) if reads_lease else heartbeat
         identity = identities.check(machine.slot, node)
-        return replace(machine.slot_snapshot(self._settings), node=node, heartbeat=heartbeat, identity=identity)
+
+        def read_related(name: str) -> SlotSnapshot | None:
+            other = find_machine(pool_snapshot, machine.slot.namespace, name)
+            return self._slot_snapshot(other, pool_snapshot, reads_lease=False) if other else None
+
+        snapshot = replace(machine.slot_snapshot(self._settings), node=node, heartbeat=heartbeat, identity=identity)
+        dependents = find_dependents(machine.slot, pool_snapshot.slots)
+        return replace(snapshot, dependent_names=dependents, read_related=read_related)
 
     def _job_report(self, job: Job, machine: MachineObjects) -> JobReport:
         message = ""

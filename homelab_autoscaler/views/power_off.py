@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from homelab_api.v2alpha1 import DisplayStatus, Node
+from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 
@@ -15,6 +16,8 @@ def why_stays_on(slot: Node, *, by_user: bool = True) -> str:
     """Return why no power-off follows a claim, or "". `by_user` is false for an expiry or a schedule."""
     if is_wake_only(slot):
         return "its slot has no shutdown"
+    if _is_host(slot) and slot.spec.activity_check is None:
+        return "it is a host without an activity check"
     has_no_check = slot.spec.probe is not None and slot.spec.activity_check is None
     return "its slot has no activity check" if has_no_check and not by_user else ""
 
@@ -35,4 +38,8 @@ def power_off_caveat(slot: Node, *, force: bool = False) -> str:
         return " only if its kubelet is running, because it has an owner"
     if probe and not probe.state.is_up and slot.status.display_status is DisplayStatus.NOT_READY:
         return " only if it responds to its probe again"
-    return " when it is not in use" if slot.spec.activity_check and not force else ""
+    return " when it is not in use" if slot.spec.activity_check and (_is_host(slot) or not force) else ""
+
+
+def _is_host(slot: Node) -> bool:
+    return HostRecord.annotation in slot.metadata.annotations

@@ -496,3 +496,16 @@ def test_responses_match_the_served_openapi_description(homelab, alice, machine)
         jsonschema_rs.validate(
             {"components": description["components"], "$ref": f"#/components/schemas/{name}"}, response.json
         )
+
+
+def test_unclaimed_standalone_machine_can_be_powered_off(homelab, alice, machine):
+    spec = {"kubernetesNodeName": None, "probe": {"tcpSocket": {"host": "nas.lan", "port": 22}}}
+    homelab.plane.client.patch(f"{homelab.path('Node')}/{machine}", {"spec": spec})
+    homelab.report("Node", machine, {"phase": "draining", "displayStatus": "KeptOn", "probe": {"state": "Ready"}})
+    key, label = f"machine/homelab/{machine}", "Power off (keep off)…"
+    homelab.plane.eventually(lambda: label in alice.menu(key), "the menu entry")
+    text, url = alice.open_form(alice.menu(key)[label])
+    assert "The machine is powered off." in text
+    assert "Pods that are removed" not in text
+    assert alice.get(f"/api/v1/machines/homelab/{machine}").json["machine"]["on"] is True
+    assert "is kept off" in alice.submit(url).text

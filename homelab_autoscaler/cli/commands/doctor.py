@@ -81,6 +81,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     devices.check_power_control,
     servers.check_power_servers,
     standalone.check_probes,
+    standalone.check_dependencies,
     devices.check_activity,
     devices.check_shared_devices,
     devices.check_power_meters,

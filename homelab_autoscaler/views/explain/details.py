@@ -13,10 +13,12 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.activity import CHECKING
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.standalone import why_left_on
 from homelab_autoscaler.phase import matching_rule, next_event
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.views.models import Line
@@ -44,7 +46,8 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
     lines = [
         Line("Pool", snapshot.slot.group or "none"),
         Line("Node", snapshot.node_name),
-        Line("Phase", rule.slot_phase),
+        Line("Depends on", ", ".join(snapshot.slot.spec.depends_on)),
+        Line("Phase", rule.slot_phase if snapshot.node_name else ""),
         Line("Claim", _describe_claim(snapshot)),
         Line("Reclaimed", (sanitize_message(reclaim.spec.reason) or "yes") if reclaim else ""),
         Line("Freeze", snapshot.freeze.message if snapshot.freeze else ""),
@@ -56,7 +59,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
         ),
         Line("Rule", f"{rule.name}: {rule.title}"),
         Line("Operation due", _describe_next_operation(snapshot, settings)),
-        Line("Needs shutdown", "yes" if snapshot.has_pending_shutdown else ""),
+        Line("Needs shutdown", "yes" if snapshot.has_pending_shutdown and not why_left_on(snapshot) else ""),
         Line("Lock", lock_text),
         *(
             Line("Job", f"{job.name} ({job_type(job)}): {job_state(job, snapshot.slot, reclaim)}")
@@ -79,6 +82,8 @@ def blocking_message(snapshot: SlotSnapshot, settings: Settings) -> str:
     # the operator has reported in the slot's conditions.
     blocked = first_blocker(GuardInput(operation, snapshot, settings, OperatorState(), claim_uid))
     reported = (entry.message for entry in snapshot.slot.status.conditions if entry.type in _GUARD_CONDITIONS)
+    if blocked and blocked.reason == CHECKING.reason:  # This guard comes last, so a reported one has precedence.
+        return next(reported, blocked.message)
     return blocked.message if blocked else next(reported, "")
 
 
@@ -109,7 +114,8 @@ def _describe_next_operation(snapshot: SlotSnapshot, settings: Settings) -> str:
     inputs = snapshot.decision_input()
     if operation := next_event(inputs):
         blocker = blocking_message(snapshot, settings)
-        return f"{operation}, blocked: {blocker}" if blocker else operation
+        name = operation if snapshot.node_name else operation.removesuffix("Node")
+        return f"{name}, blocked: {blocker}" if blocker else name
     if matching_rule(inputs).operation is None:
         return "none"
     return "none until the duplicate claims have ended" if snapshot.extra_claims else "none until the current one ends"

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node, PowerState
+from homelab_autoscaler.demand.machine_needs import MachineNeed, may_need_machine
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
@@ -16,6 +17,7 @@ from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.demand import reported_trigger
 from homelab_autoscaler.views.explain.features import pool_conditions
+from homelab_autoscaler.views.explain.hosts import describe_awaited_hosts, describe_machine
 from homelab_autoscaler.views.models import Action, Line
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.text import condition_lines, sentence
@@ -90,12 +92,19 @@ def explain_pod(
 ) -> PodExplanation:
     """Explain a pod with the limits that the running operator reports in the status of its pools."""
     groups = view.all(Group)
-    verdict = WakePlanner(view, reported_trigger(groups), settings, now).explain(pod)
+    planner = WakePlanner(view, reported_trigger(groups), settings, now)
+    verdict, needed = planner.explain(pod), [] if pod.ended else planner.needs.of_pod(pod)
     waits = RolloutPlanner(view, reported_trigger(groups), settings, now).plan().waits
     wait = next((wait for wait in waits if any(other.uid == pod.uid for other in wait.rollout.pods)), None)
     bound = (slot for slot in view.all(Node) if pod.state.node_name in node_name_of_slot(slot))
     slot = verdict.slot or next(bound, None)
-    actions = [Action(f"Show the state of machine {slot.name}", commands.own("explain", slot.name))] if slot else []
+    shown = dict.fromkeys(entry.name for entry in (slot, *(need.slot for need in needed)) if entry)
+    actions = [Action(f"Show the state of machine {name}", commands.own("explain", name)) for name in shown]
+    # The verdict covers only the machine to run on.
+    message = verdict.message.replace("wakes no machine", "wakes no machine to run on") if needed else verdict.message
+    summary = [sentence(sanitize_message(wait.message)) if wait else _summary(pod, message)]
+    summary += _describe_chain(verdict.slot, view) if verdict.slot and verdict.slot.spec.depends_on else ()
+    summary += map(sanitize_message, _describe_needs(pod, needed, planner, view))
     is_off = slot is not None and slot.status.power_state is PowerState.OFF
     if wait and wait.blocker:
         actions.append(Action(wait.fix, None))
@@ -107,7 +116,7 @@ def explain_pod(
     return PodExplanation(
         namespace=pod.namespace,
         name=pod.name,
-        summary=sentence(sanitize_message(wait.message)) if wait else _summary(pod, verdict.message),
+        summary=" ".join(summary),
         machine=slot.name if slot else None,
         machines=tuple(
             _verdict(name, verdict.machines[name], commands) for name in sorted(verdict.machines, key=natural_key)
@@ -122,13 +131,34 @@ def explain_pod_partly(
 ) -> PodExplanation:
     """Explain a pod to a user who may not list all that the planner needs. `denial` is the API server's message."""
     ignored = reported_trigger(groups).why_ignored(pod)
-    verdict = f"it wakes no machine, because {ignored}"
+    verdict = f"it wakes no machine{' to run on' if may_need_machine(pod) else ''}, because {ignored}"
     if not ignored:
         verdict = "it is unschedulable. Its events show what the operator has decided"
     denied = Line("Forbidden", sentence(sanitize_message(f"the pod cannot be compared with the machines: {denial}")))
     conditions = () if ignored else (denied, *_conditions(pod, groups))
     actions = (_describe_action(pod, commands),)
     return PodExplanation(pod.namespace, pod.name, _summary(pod, verdict), None, (), conditions, actions)
+
+
+def _describe_needs(
+    pod: PodSummary, needed: list[MachineNeed], planner: WakePlanner, view: ClusterView
+) -> Iterator[str]:
+    """Yield sentences about the machines that the pod names or mounts."""
+    for need in needed:
+        source = "one of its volumes" if need.is_volume else f"its annotation {names.ANNOTATION_NEEDS_MACHINES}"
+        yield f"The pod needs machine {need.slot.name} because of {source}."
+        if not planner.needs.is_current(need):
+            yield "That has no effect until the pod is scheduled to a running machine, or a machine boots for it."
+        yield from _describe_chain(need.slot, view)
+    if needed:
+        yield from (sentence(message) for other, message in planner.plan().unmet if other.uid == pod.uid)
+    if error := planner.needs.describe_unknown(pod):
+        yield sentence(error)
+
+
+def _describe_chain(slot: Node, view: ClusterView) -> list[str]:
+    slots = {other.name: other for other in view.all(Node) if other.namespace == slot.namespace}
+    return [describe_machine(slot), *describe_awaited_hosts(slot, slots.get)]
 
 
 def _has_node_name(pod: PodSummary) -> bool:

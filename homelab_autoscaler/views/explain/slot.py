@@ -28,6 +28,7 @@ from homelab_autoscaler.claim.manual_request import carries_request, find_claim_
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
 from homelab_autoscaler.claim.sources import (
     ADOPTION,
+    DEPENDENCY,
     MANUAL,
     ROLLOUT,
     SCHEDULE,
@@ -54,6 +55,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.phase import is_cordoned_by_talos
 from homelab_autoscaler.schedule.slot_schedule import has_grace_period
+from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
@@ -63,6 +65,7 @@ from homelab_autoscaler.views.explain import standalone
 from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
 from homelab_autoscaler.views.explain.expiry import describe_expiry
 from homelab_autoscaler.views.explain.features import describe_requesters, pool_conditions, pool_deadlines, pool_outlook
+from homelab_autoscaler.views.explain.hosts import active_dependents, describe_awaited_hosts
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
 from homelab_autoscaler.views.power_off import power_off_caveat, why_stays_on
@@ -104,7 +107,9 @@ def explain_slot(
     """
     snapshot = replace(snapshot, dry_run=is_pool_in_dry_run(snapshot.group))
     status = _current_status(snapshot, settings)
-    summary = _summary(snapshot, status, settings)
+    chain = [_summary(other, _current_status(other, settings), settings) for other in active_dependents(snapshot)]
+    chain += describe_awaited_hosts(snapshot.slot, snapshot.related_slot) if status is DisplayStatus.PENDING else ()
+    summary = " ".join([_summary(snapshot, status, settings), *chain])
     maintenance = maintenance_report(snapshot, settings, others)
     next_step = (
         _next_step_for_owner(snapshot, status)
@@ -237,18 +242,8 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     is_claimed = claim is not None and claim.wants_machine
     if not is_claimed and find_claim_to_renew(snapshot.slot, snapshot.claims):
         return "A user has claimed it without an end, so the operator keeps claiming it until you run `unclaim`."
-    stays_off = f"It stays off until {describe_requesters(snapshot.slot, snapshot.group)} claims it."
-    stays_off += " If you power it on, it stays on." if find_interrupted_claim(snapshot.slot, snapshot.claims) else ""
-    powers_on = "The operator powers it on."
+    stays_off, powers_on = _describe_next_start(snapshot, closed_schedule)
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
-    if snapshot.slot.spec.paused:
-        stays_off = "It stays off. Its slot is paused (spec.paused), so it is not offered for new claims."
-    elif find_power_cut(snapshot.group):
-        stays_off = powers_on = "It stays off until the power cut is over."
-    elif cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
-        stays_off = f"It stays off and is not offered for new claims, because {cordon.message}."
-    elif closed_schedule is not None:
-        stays_off = sentence(closed_schedule.explanation)
     stays_on = _describe_end_of_claim(snapshot)
     becomes_ready = (
         f"It becomes Ready as soon as its {'node can accept pods' if snapshot.node_name else 'probes succeed'}."
@@ -288,12 +283,33 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     }[status]
 
 
+def _describe_next_start(snapshot: SlotSnapshot, closed_schedule: ClosedSchedule | None) -> tuple[str, str]:
+    """Return when a machine that is off is powered on: without a claim, and with one."""
+    dependent = f"{DEPENDENCY.description}, " if snapshot.dependent_names else ""
+    stays_off = f"It stays off until {dependent}{describe_requesters(snapshot.slot, snapshot.group)} claims it."
+    stays_off += " If you power it on, it stays on." if find_interrupted_claim(snapshot.slot, snapshot.claims) else ""
+    powers_on = f"The operator powers it on{' when its host is ready' if snapshot.awaited_host else ''}."
+    if snapshot.slot.spec.paused:
+        stays_off = "It stays off. Its slot is paused (spec.paused), so it is not offered for new claims."
+    elif find_power_cut(snapshot.group):
+        stays_off = powers_on = "It stays off until the power cut is over."
+    elif cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
+        stays_off = f"It stays off and is not offered for new claims, because {cordon.message}."
+    elif reported_host_problem(snapshot.slot):
+        stays_off = "It stays off while its host is unavailable."
+    elif closed_schedule is not None:
+        stays_off = sentence(closed_schedule.explanation)
+    return stays_off, powers_on
+
+
 def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
     claim = snapshot.owning_claim
     stays_on = "It stays on until its claim is released."
     if claim is not None and source_of(claim) is SCHEDULE:
         afterwards = "" if has_grace_period(snapshot) else ", and then for as long as a pod needs it"
         stays_on = f"It stays on until the window of its schedule closes{afterwards}."
+    elif claim is not None and source_of(claim) is DEPENDENCY:
+        stays_on = "It stays on until the machines that depend on it are off."
     elif claim is not None and source_of(claim) is ROLLOUT:
         stays_on = "It stays on until the rollout has ended or timed out, and while its node is cordoned."
     elif claim is not None and cordon_extension_end(claim, snapshot.node, snapshot.now):
@@ -360,7 +376,7 @@ def _actions(
         return
     yield from _claim_actions(snapshot, status, commands, closed_schedule)
     yield from standalone.actions(snapshot, status, commands)
-    if activity.reported_wait(slot):
+    if activity.reported_wait(slot) and not snapshot.is_host:
         # With `suggest`, the web UI would replace this with its release button, which does not force.
         yield Action("Power it off anyway, which can lose unsaved work", commands.own("unclaim", slot.name, "--force"))
     if snapshot.is_reclaimable:
@@ -374,12 +390,13 @@ def _claim_actions(
     if snapshot.keep_off:
         yield commands.suggest("Allow claims again", "keep-off", slot.name, "--undo")
     elif claim is not None and claim.wants_machine and why_stays_on(slot):
-        yield commands.suggest("Release the claim, which leaves the machine on", "unclaim", slot.name)
+        yield commands.suggest("Release the claim, which does not power the machine off", "unclaim", slot.name)
     elif claim is not None and claim.wants_machine:
         release = f"Release the claim, which powers off the machine{power_off_caveat(slot)}, unless it is needed"
         yield commands.suggest(release, "unclaim", slot.name)
         if stored_need(claim) or source_of(claim) is SCHEDULE:
             risk = ", which can lose data" if effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE else ""
+            risk = ", as soon as no pod mounts its share" if slot.spec.probe else risk
             yield commands.suggest(f"Power it off although it is needed{risk}", "keep-off", slot.name)
     elif ShedClaim.read(slot):
         yield commands.suggest("Leave the machine off after the power cut", "unclaim", slot.name)

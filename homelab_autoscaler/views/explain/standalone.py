@@ -1,12 +1,13 @@
-"""The parts of an explanation that apply only to a standalone machine."""
+"""The parts of an explanation that apply only to a standalone machine, or to a host that is never powered off."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import DisplayStatus
-from homelab_autoscaler.lifecycle import activity
-from homelab_autoscaler.lifecycle.standalone import is_power_off_ordered, why_left_on
+from homelab_api.v2alpha1 import DisplayStatus, UpsState
+from homelab_autoscaler.lifecycle.events import POWERED_ON_MANUALLY
+from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.standalone import LEFT_ON, why_left_on
 from homelab_autoscaler.views.models import Action
 from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
 
@@ -20,28 +21,23 @@ if TYPE_CHECKING:
 def next_steps(snapshot: SlotSnapshot, end_of_claim: str) -> dict[DisplayStatus, str]:
     """Return what happens next in the statuses in which a standalone machine differs from a node."""
     slot, claim = snapshot.slot, snapshot.owning_claim
-    if slot.spec.probe is None:
-        return {}
-    if reason := why_stays_on(slot):
-        power_off = f"The operator never powers it off, because {reason}."
-    elif why_left_on(snapshot):
-        power_off = "Only a user or a power cut powers it off, because its slot has no activity check."
-    else:
-        outcome = describe_power_off(slot, force=snapshot.overrides_use)
-        power_off = f"Without a claim, it is {outcome}."
-    may_fail = not snapshot.is_running and claim is not None and claim.spec.expires_at is None
-    steps = {
-        DisplayStatus.READY: f"{end_of_claim} {power_off}",
-        DisplayStatus.NOT_READY: "It becomes Ready again when its probes succeed. "
-        + ("Otherwise its claim fails. " if may_fail else "")
-        + "A failed probe never causes a power-off.",
-        DisplayStatus.UNKNOWN: "Its power state stays unknown until it responds to its probe.",
-    }
+    steps, outcome = {}, describe_power_off(slot, force=snapshot.overrides_use)
     if why_left_on(snapshot):
-        steps[DisplayStatus.KEPT_ON] = f"{power_off.partition(',')[0]}."  # The summary has the reason.
-    elif snapshot.power_cut is None:
-        steps[DisplayStatus.KEPT_ON] = f"Once nothing else keeps it on, it is {outcome}."
-    return steps
+        who = "The operator never" if why_stays_on(slot) else "Only a user or a power cut"
+        steps[DisplayStatus.READY] = f"{end_of_claim} {who} powers it off, because {why_stays_on(slot, by_user=False)}."
+        steps[DisplayStatus.KEPT_ON] = f"{who} powers it off."  # The summary has the reason.
+    if slot.spec.probe is None:
+        return steps
+    if not (snapshot.power_cut and snapshot.power_cut.state is UpsState.RECOVERING):
+        steps.setdefault(DisplayStatus.KEPT_ON, f"Once nothing else keeps it on, it is {outcome}.")
+    may_fail = not snapshot.is_running and claim is not None and claim.spec.expires_at is None
+    recovers = f"It becomes Ready again if its probes succeed{' before its claim fails' if may_fail else ''}."
+    return {
+        DisplayStatus.READY: f"{end_of_claim} Without a claim, it is {outcome}.",
+        DisplayStatus.NOT_READY: f"{recovers} A failed probe never causes a power-off.",
+        DisplayStatus.UNKNOWN: "Its power state stays unknown until it responds to its probe.",
+        **steps,
+    }
 
 
 def actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder) -> Iterator[Action]:
@@ -51,8 +47,7 @@ def actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuil
         return
     if status in {DisplayStatus.NOT_READY, DisplayStatus.UNKNOWN}:
         yield Action("If the machine works, correct spec.probe", commands.kubectl_on("edit", slot))
-    if status is DisplayStatus.KEPT_ON and not (
-        why_stays_on(slot) or is_power_off_ordered(snapshot) or activity.reported_wait(slot)
-    ):
+    awaits_user = any(entry.reason in {LEFT_ON, POWERED_ON_MANUALLY, PROBE_FAILED} for entry in slot.status.conditions)
+    if status is DisplayStatus.KEPT_ON and awaits_user and not why_stays_on(slot):
         description = f"Power it off{power_off_caveat(slot)}, and allow claims again in 10 minutes"
         yield commands.suggest(description, "keep-off", slot.name, "--for", "10m")

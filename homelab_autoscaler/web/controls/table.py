@@ -129,7 +129,7 @@ _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
 
 
 def _describe_shutdown(slot: Node | None, *, by_user: bool = True) -> str:
-    if slot and slot.spec.probe:
+    if slot and (slot.spec.probe or why_stays_on(slot)):
         return f"The machine is {describe_power_off(slot, by_user=by_user)}."
     caveat = power_off_caveat(slot) if slot else ""
     return f"The machine is drained, which respects PodDisruptionBudgets, and then powered off{caveat}."
@@ -186,7 +186,7 @@ def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, ends. {_describe_shutdown(slot)}"
         if why_stays_on(slot):
             return Offer("Release", effect)
-        others = " or a pod" if slot.spec.probe else ", wake on demand or Cluster Autoscaler"
+        others = ", a pod or another machine" if slot.spec.probe else ", wake on demand or Cluster Autoscaler"
         effect += f" It stays on if its schedule{others} needs it."
         return Offer(
             "Power off (release)",

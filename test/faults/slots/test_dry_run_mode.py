@@ -304,7 +304,7 @@ def running_machine_is_claimed(cluster):
     cluster.kill_operator()
     cluster.add_machine(on=True, **FAST)
     cluster.create_claim()
-    return "would check that machine m can accept pods", lambda: ready_calls(cluster) and not job_commands(cluster)
+    return "would check that machine m is ready", lambda: ready_calls(cluster) and not job_commands(cluster)
 
 
 def startup_job_is_suspended(cluster):

@@ -13,6 +13,8 @@ from virtual.dry_run import restart_and_read_dry_run
 from virtual.metrics import MetricsProbe
 from virtual.ups import LOW_BATTERY, UPS_SPEC
 
+from homelab_api import names
+from homelab_api.core import Pod
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.commands.doctor import run_checks
@@ -34,7 +36,7 @@ from homelab_autoscaler.web.source import DataStatus
 pytestmark = pytest.mark.faults
 
 NODE_WORDS = re.compile(
-    r"(?i)\bnode\b|kubelet|heartbeat|drain(?!ing\b)|cordon|accepts? (new )?pods|\d pods?|its pods|evict|the cluster"
+    r"(?i)node\b|kubelet|heartbeat|drain(?!ing\b)|cordon|accepts? (new )?pods|\d pods?|its pods|evict|the cluster"
     r"|Cluster Autoscaler|DisruptionBudget"
 )
 """The phase `draining` is part of the API."""
@@ -83,10 +85,10 @@ def surfaces(cluster):
     objects = [cluster.slot(), *cluster.claims(), cluster.get(NodeReclaim, "m"), cluster.scheduled_machine()]
     statuses = [obj.status for obj in objects if obj]
     page = render("machine", "page", web_detail(cluster), [], DataStatus(None, (), ()), cluster.time.now(), None)
-    page = page.replace(render("shared", "legend"), "")
     tables = "".join(run_cli(cluster, f"status {flags}") for flags in ("", "-o wide", "--on"))
     return {
         "status": [" ".join(line.split()) for line in tables.splitlines() if line.startswith("m ")],
+        "pool": run_cli(cluster, "status").splitlines(),
         "explain": run_cli(cluster, "explain m -v").splitlines(),
         "doctor": doctor(cluster),
         "page": unescape(re.sub("<[^>]+>", "", str(page))).splitlines(),
@@ -94,7 +96,7 @@ def surfaces(cluster):
         "Home Assistant": [f"{key}={value}" for key, value in device(cluster).sensors.items()],
         "conditions": [f"{one.type} {one.reason}: {one.message}" for status in statuses for one in status.conditions],
         "messages": [getattr(status, "message", "") for status in statuses],
-        "events": [f"{event.reason}: {event.message}" for event in cluster.reported if event.name != "pool"],
+        "events": [f"{event.reason}: {event.message}" for event in cluster.reported],
     }
 
 
@@ -128,7 +130,14 @@ STATES = {
     "ready": (
         CHECKED,
         [ON],
-        ["m is ready", "m - on it responds", "running=True", "Without a claim, it is powered off", "PASS Probes"],
+        [
+            "m is ready",
+            "m - on it responds",
+            "1 of 1 machines on, 1 requested",
+            "running=True",
+            "Without a claim, it is powered off",
+            "PASS Probes",
+        ],
     ),
     "off again": (
         CHECKED,
@@ -167,11 +176,6 @@ STATES = {
         NO_CHECK,
         [*EXPIRED, "unclaim m"],
         ["Only a user or a power cut", "keep-off m --for", "menu: Power off", "running=True"],
-    ),
-    "no check, pool released": (
-        NO_CHECK,
-        ["claim --pool pool --wait", "unclaim --pool pool --wait"],
-        ["released, and stays on", "m is not off"],
     ),
     "no check, released": (NO_CHECK, [ON, "unclaim m --wait"], ["output: .* m is off"]),
     "kept off": (NO_CHECK, [*EXPIRED, "keep-off m --wait"], ["output: .* m is off", "off because it is kept off"]),
@@ -305,3 +309,77 @@ def test_report_keeps_address_of_probe_and_masks_its_path():
     text = str(redactor.clean(redactor.mask_fields(slot)))
     assert "m.lan" in text
     assert "s3cr3t" not in text
+
+
+def add_pod(cluster, name, annotation="", **spec):
+    metadata = {"name": name, "annotations": {names.ANNOTATION_NEEDS_MACHINES: annotation} if annotation else {}}
+    body = {"metadata": metadata, "spec": {"containers": [{"name": "c", "image": "app"}], **spec}}
+    cluster.client.create_json(Pod, body, NAMESPACE)
+    cluster.run(10)
+
+
+def assert_prints(cluster, command, pattern):
+    output = run_cli(cluster, command)
+    assert re.search(pattern, output, re.DOTALL), output
+
+
+@pytest.mark.slow
+def test_explain_follows_the_chain_between_pod_guest_and_host(cluster):
+    cluster.apply_group(wakeOnDemand={})
+    cluster.add_standalone_machine()
+    cluster.add_machine("vm", slot={"dependsOn": ["m"]})
+    add_pod(cluster, "build")
+    assert_prints(cluster, "explain pod/build", "waits for machine vm.*waiting for its host m.*m is Booting")
+    assert_prints(cluster, "explain vm", "pod lab/build.*its host m.*m is Booting")
+    cluster.run(130)
+    assert_prints(cluster, "explain m", r"^m is on .*\(vm\).* vm is on and ready because pod lab/build")
+    assert web_detail(cluster).explanation.summary == run_cli(cluster, "explain m").splitlines()[0]
+    assert_prints(cluster, "unclaim m --wait", "stays on for machine vm.*power off machine vm first")
+    assert_prints(cluster, "unclaim m --force --timeout 10s", "when it is not in use.*vm depends on this machine")
+    assert_prints(cluster, "explain m", "vm depends on this machine.*because pod lab/build")
+
+
+@pytest.mark.exhaustive
+def test_cycle_missing_host_and_host_without_check_are_reported(cluster):
+    cluster.add_standalone_machine(slot={"dependsOn": ["a"], **NO_CHECK})
+    cluster.add_standalone_machine("a", slot={"dependsOn": ["m"]})
+    cluster.add_standalone_machine("b", slot={"dependsOn": ["typo"]})
+    run_cli(cluster, "claim m a")
+    cluster.run(5)
+    assert_prints(cluster, "explain m", "m -> a -> m")
+    assert_prints(cluster, "explain b", "typo.*stays off while its host is unavailable")
+    assert "m -> a -> m" in web_detail(cluster).explanation.summary
+    assert re.search("FAIL Dependencies .*m -> a -> m.*never powers .* host without", str(doctor(cluster)))
+    assert re.search("FAIL Dependencies .*no slot: typo", str(doctor(cluster, "b")))
+    assert not [offer for offer in web_offers(cluster) if "Power off" in offer.label]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("hosts", [[], ["m"]])
+def test_doctor_suggests_depends_on_only_if_it_is_missing(cluster, hosts):
+    proxmox = {"address": "https://m.lan:8006", "node": "m", "vmid": 100, "secretName": "s", "insecureSkipVerify": True}
+    cluster.add_standalone_machine()
+    slot = {"startupPodSpec": None, "shutdownPodSpec": None, "power": {"proxmox": proxmox}, "dependsOn": hosts}
+    cluster.add_machine("vm", slot=slot)
+    warnings = [line for line in doctor(cluster, "vm") if "PowerControl" in line]
+    assert ["Add m to spec.dependsOn" in line for line in warnings] == ([] if hosts else [True])
+
+
+@pytest.mark.exhaustive
+def test_explain_covers_pods_that_name_or_mount_a_machine(cluster):
+    cluster.add_standalone_machine()
+    cluster.add_machine("worker")
+    run_cli(cluster, "claim worker --wait")
+    add_pod(cluster, "backup", volumes=[{"name": "v", "nfs": {"server": "m.lan", "path": "/"}}])
+    add_pod(cluster, "stuck", "m,typo", nodeSelector={"no": "match"})
+    assert_prints(cluster, "explain pod/backup", "needs machine m .* volumes.* is Off.* no spec.wakeOnDemand")
+    assert_prints(cluster, "explain pod/stuck", 'needs machine m .* annotation.* no effect.*"typo" does not exist')
+    cluster.apply_group(wakeOnDemand={}, minSize=2)
+    cluster.run(90)
+    assert_prints(cluster, "explain pod/backup", "m is Ready")
+    assert_prints(cluster, "explain m", "because pod lab/backup")
+    assert_prints(cluster, "unclaim m --wait", "stays on for pod lab/backup")
+    assert not [line for line in doctor(cluster) if not line.startswith("PASS")]
+    assert_prints(cluster, "keep-off m --timeout 10s", "timed out.*mounts its share")
+    assert_prints(cluster, "explain m", "^m stays on [^\n]*mounts its share")
+    assert not NODE_WORDS.search(str(surfaces(cluster)["page"]))

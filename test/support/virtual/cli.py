@@ -2,6 +2,8 @@
 
 import importlib
 from contextlib import nullcontext
+from functools import partial
+from types import SimpleNamespace
 from unittest.mock import patch
 
 from structlog.testing import capture_logs
@@ -10,21 +12,21 @@ from typer.testing import CliRunner
 from homelab_autoscaler.cli.app import app
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError
-from virtual.cluster import VirtualClock
 
 _MODULES = {"unclaim": "claim", "keep-off": "claim", "return": "reclaim", "uninstall-check": "uninstall_check"}
+
+
+def open_virtual_cluster(cluster, _kubeconfig, _context, namespace=None, *_):
+    """Replace `open_cluster`, once `cluster` is bound."""
+    clock = SimpleNamespace(now=cluster.clock.now, monotonic=cluster.clock.monotonic, sleep=cluster.run)
+    return nullcontext(Cluster(cluster.client, clock, namespace))
 
 
 def run_cli(cluster, command):
     """Return the output of a command, followed by its error. The cluster runs while the command waits."""
     name = command.split()[0]
     module = importlib.import_module(f"homelab_autoscaler.cli.commands.{_MODULES.get(name, name)}")
-    clock = VirtualClock(cluster.time)
-    clock.sleep = lambda seconds, *_: cluster.run(seconds)
-    with (
-        capture_logs(),
-        patch.object(module, "open_cluster", lambda *_, **__: nullcontext(Cluster(cluster.client, clock))),
-    ):
+    with capture_logs(), patch.object(module, "open_cluster", partial(open_virtual_cluster, cluster)):
         result = CliRunner().invoke(app, command, env={"COLUMNS": "1000"})
     if result.exception and not isinstance(result.exception, CommandError):
         raise result.exception

@@ -143,6 +143,8 @@ def test_healthy_cluster_passes_every_check(healthy):
         DoctorCheck.LONGHORN,
         DoctorCheck.DAEMON_SETS,
         DoctorCheck.DESCHEDULER,
+        DoctorCheck.PROBES,
+        DoctorCheck.DEPENDENCIES,
         DoctorCheck.ACTIVITY,
         DoctorCheck.MAC_ADDRESSES,
         DoctorCheck.MIGRATION,
