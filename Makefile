@@ -360,10 +360,10 @@ test-kubernetes: chosen-server
 fuzz: $(TEST_ENV) $(INSTALLED)-fuzz
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python test/fuzz/run.py $(ARGS)
 
-BENCH ?= cli kopf reclaim fleet wake pods request rollout week home
+BENCH ?= cli kopf reclaim fleet wake pods request rollout standalone week home
 
 .PHONY: bench
-bench: $(TEST_ENV) $(if $(filter kopf wake pods request rollout,$(BENCH)),real-server) $(if $(filter rollout,$(BENCH)),helm) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)
+bench: $(TEST_ENV) $(if $(filter kopf wake pods request rollout standalone,$(BENCH)),real-server) $(if $(filter rollout,$(BENCH)),helm) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)
 	@exec env KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support PATH="$(HELM)/bin:$$PATH" \
 		BRIEF=$(BRIEF) $(BIN)/python test/bench/run.py "$(BENCH)" $(ARGS)
 

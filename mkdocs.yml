@@ -46,6 +46,7 @@ nav:
       - getting-started/install.md
   - Use cases:
       - use-cases/ollama.md
+      - use-cases/ollama-standalone.md
       - use-cases/ci-runners.md
       - use-cases/backup.md
       - use-cases/nas.md

@@ -13,10 +13,7 @@ from homelab_autoscaler.slot.machine_addresses import canonical_host, parse_ip
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-NOT_ALLOWED: Final = (
-    "the operator may not probe this host. Add the host or its network to the Helm value probes.allowed (flag "
-    "--allowed-probe)"
-)
+ALLOW_HINT: Final = "add the host or its network to the Helm value probes.allowed (flag --allowed-probe)"
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,10 +36,12 @@ def hosts_of(slot: Node) -> set[str]:
     return {canonical_host(host) for host in hosts if host}
 
 
+def hosts_of_node(node: CoreNode) -> set[str]:
+    """Return the name and the addresses of a Node."""
+    return {node.name, *(canonical_host(entry.address) for entry in node.status.addresses)}
+
+
 def find_node_at_address(slot: Node, nodes: Iterable[CoreNode]) -> CoreNode | None:
     """Return a Node that has one of `hosts_of(slot)` as its name or address, or None."""
     hosts = hosts_of(slot)
-    for node in nodes:
-        if node.name in hosts or any(canonical_host(entry.address) in hosts for entry in node.status.addresses):
-            return node
-    return None
+    return next((node for node in nodes if hosts & hosts_of_node(node)), None)

@@ -20,7 +20,7 @@ import structlog
 
 from homelab_api.v2alpha1.probe import HttpGet, Probe, ProbeHandler, ProbeState, ProbeStatus, TcpSocket
 from homelab_autoscaler.power.replies import describe_error
-from homelab_autoscaler.slot.allowed_probes import NOT_ALLOWED
+from homelab_autoscaler.slot.allowed_probes import ALLOW_HINT
 from homelab_autoscaler.slot.machine_addresses import parse_ip
 from homelab_autoscaler.util.sockets import resolve, seconds_until
 
@@ -33,6 +33,7 @@ _MAX_ADDRESSES: Final = 8
 _MAX_RESPONSE_BYTES: Final = 4096
 _FINAL_STATUS: Final = re.compile(rb"(?:HTTP/1\.1 1.*?\n\r?\n)?HTTP/1\.[01] ([2-9]\d\d)\s", re.DOTALL)
 """Skips informational responses, such as 103 Early Hints."""
+_NOT_ALLOWED: Final = f"the probe is not allowed. To allow it, {ALLOW_HINT}"
 _INTERNAL_ERROR: Final = ProbeStatus(state=ProbeState.NO_RESPONSE, message="the probe failed. See the operator's log")
 
 
@@ -83,7 +84,7 @@ class NetworkProber:
     def _check_allowed(self, probe: Probe) -> None:
         for handler in probe.handlers:
             if handler.target and not self._allowed.allows(handler.target.host):
-                raise _ProbeError(handler.target, NOT_ALLOWED, ProbeState.NOT_ALLOWED)
+                raise _ProbeError(handler.target, _NOT_ALLOWED, ProbeState.NOT_ALLOWED)
 
     def _probe(self, handler: ProbeHandler, addresses_by_host: dict[str, list[str]]) -> str:
         """Return the first address of the host at which the probe succeeds, or raise the first error."""
@@ -108,7 +109,7 @@ class NetworkProber:
             raise _ProbeError(target, "the name cannot be resolved")
         allowed = [address for _, address in addresses if self._allowed.allows(target.host, address)]
         if not allowed:
-            raise _ProbeError(target, NOT_ALLOWED, ProbeState.NOT_ALLOWED)
+            raise _ProbeError(target, _NOT_ALLOWED, ProbeState.NOT_ALLOWED)
         return allowed[:_MAX_ADDRESSES]
 
 

@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
@@ -26,6 +27,7 @@ from homelab_autoscaler.runtime import ApiError, get_or_none
 from homelab_autoscaler.runtime.webhook import NotReadyError, allow
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.allowed_probes import AllowedProbes
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, index_by_device
 from homelab_autoscaler.slot.leftovers import MIGRATE_HINT
 from homelab_autoscaler.webhook.claims import ClaimValidator
@@ -33,6 +35,7 @@ from homelab_autoscaler.webhook.nodes import wait_for_taints
 from homelab_autoscaler.webhook.reclaims import ReclaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator, validate_time_based_schedule
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
+from homelab_autoscaler.webhook.standalone import probe_errors
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -62,13 +65,15 @@ def build_handlers(
     watch_namespace: str | None = None,
     allowed_nodes: tuple[str, ...] = (),
     *,
+    allowed_probes: AllowedProbes | None = None,
     cluster_api: bool = False,
 ) -> dict[str, AdmissionHandler]:
     """Return the admission handlers by URL path, for the runtime's WebhookServer.
 
     Args:
-        manager: Its cache must have informers for slots, Groups, claims and ScheduledMachines, with their indexes.
+        manager: Its cache must have indexed informers for slots, Groups, claims, Nodes and ScheduledMachines.
         allowed_nodes: Shell patterns of the nodes that slots may name. Empty allows all.
+        allowed_probes: The hosts that slots may probe. By default, none.
         policy: Restricts what the pods of a slot's lifecycle Jobs may refer to, such as Secrets.
         watch_namespace: The only namespace that the manager watches, or None for all.
         cluster_api: Whether the manager follows Cluster API ScheduledMachines, which can be in any namespace.
@@ -95,6 +100,7 @@ def build_handlers(
                 allowed_nodes=allowed_nodes,
                 get_slot=reader.get_slot,
                 device_index=reader.device_index,
+                probe_errors=partial(probe_errors, allowed=allowed_probes or AllowedProbes(), list_nodes=reader.nodes),
             ),
             PATH_GROUPS: GroupValidator(reader.slots_of_group),
             PATH_RECLAIMS: ReclaimValidator(reader.get_slot),
@@ -128,6 +134,10 @@ class _CachedReader:
         self._groups = cache.lister(Group)
         self._claims = cache.lister(NodeClaim)
         self._schedules = cache.lister(ScheduledMachine)
+        self._nodes = cache.lister(CoreNode)
+
+    def nodes(self) -> Iterable[CoreNode]:
+        return self._nodes.list()
 
     def get_slot(self, namespace: str, name: str) -> Node | None:
         return self._slots.get(name, namespace)
@@ -163,6 +173,9 @@ class _UncachedReader:
 
     def get_group(self, namespace: str, name: str) -> Group | None:
         return get_or_none(self._client, Group, name, namespace)
+
+    def nodes(self) -> Iterable[CoreNode]:
+        return self._client.list(CoreNode).items
 
     def is_reclaimed(self, namespace: str, slot_name: str) -> bool:
         return get_or_none(self._client, NodeReclaim, slot_name, namespace) is not None

@@ -13,6 +13,7 @@ from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, Field
 from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec, validate_windows
 from homelab_autoscaler.schedule.shipped.time_based import empty_list_warnings
 from homelab_autoscaler.webhook.rejection import reject
+from homelab_autoscaler.webhook.standalone import schedule_errors
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -50,15 +51,17 @@ class ScheduledMachineValidator:
         old = request.decode_old(ScheduledMachine) if request.operation == "UPDATE" else None
         old_errors = validate_spec(old.spec, old.name) if old else ()
         causes = new_causes(validate_spec(schedule.spec, schedule.name), old_errors)
-        warnings = [*spec_warnings(schedule.spec), *self._slot_warnings(schedule)]
+        slot = self._get_slot(schedule.namespace, schedule.spec.slot_ref.name) if schedule.spec.slot_ref else None
+        causes += new_causes(schedule_errors(schedule, slot), schedule_errors(old, slot))
+        warnings = [*spec_warnings(schedule.spec), *self._slot_warnings(schedule, slot)]
         return reject(causes, warnings) if causes else allow(*warnings)
 
-    def _slot_warnings(self, schedule: ScheduledMachine) -> Iterable[str]:
+    def _slot_warnings(self, schedule: ScheduledMachine, slot: Node | None) -> Iterable[str]:
         """Warn if the slot does not exist, or if it already has a schedule. A slot follows only its oldest schedule."""
         if schedule.spec.slot_ref is None:
             return
         name = schedule.spec.slot_ref.name
-        if self._get_slot(schedule.namespace, name) is None:
+        if slot is None:
             yield (
                 f'spec.slotRef.name: slot "{name}" does not exist in namespace "{schedule.namespace}". The schedule '
                 "has no effect until you create it"

@@ -25,6 +25,7 @@ from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, conflicting_taints, describe_hidden_taints
 from homelab_autoscaler.webhook.rejection import reject
 from homelab_autoscaler.webhook.scheduled_machines import new_causes
+from homelab_autoscaler.webhook.standalone import standalone_warnings
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -58,6 +59,7 @@ class SlotValidator:
         allowed_nodes: Shell patterns of the nodes that slots may name. Empty allows all.
         device_index: Returns a function that looks up slots by power device.
         get_slot: Returns a slot by namespace and name, or None.
+        probe_errors: Returns the errors in the addresses of a slot's probe.
     """
 
     def __init__(
@@ -71,7 +73,9 @@ class SlotValidator:
         allowed_nodes: tuple[str, ...] = (),
         device_index: Callable[[], SlotsByDevice] = lambda: index_by_device(()),
         get_slot: Callable[[str, str], Node | None] = lambda _namespace, _name: None,
+        probe_errors: Callable[[Node | None], Iterable[FieldError]] = lambda _: (),
     ) -> None:
+        self._probe_errors = probe_errors
         self._device_index = device_index
         self._protection = NodeProtection(allowed_nodes=allowed_nodes)
         self._get_group, self._get_slot = get_group, get_slot
@@ -94,6 +98,7 @@ class SlotValidator:
             *self._validate_node_name(slot, old),
             *_validate_devices(conflicts, old),
             *new_causes(_address_errors(slot), _address_errors(old)),
+            *new_causes(self._probe_errors(slot), self._probe_errors(old)),
             *new_causes(_keep_off_errors(slot), _keep_off_errors(old)),
             *_validate_activity_check(slot, old),
             *self._validate_hosts(slot, old),
@@ -178,6 +183,7 @@ class SlotValidator:
                 yield FieldCause(error.field, f"Invalid value: {error.message}", "FieldValueInvalid")
 
     def _warnings(self, slot: Node) -> Iterable[str]:
+        yield from standalone_warnings(slot)
         yield from pattern_warnings(slot.spec.kill_if_commands)
         group = self._get_group(slot.namespace, slot.group) if slot.group else None
         yield from _taint_warnings([slot], group)
@@ -273,12 +279,19 @@ def _power_warnings(slot: Node) -> Iterable[str]:
 def _startup_warnings(slot: Node) -> Iterable[str]:
     """Warn about a startup that cannot boot the machine from the state in which the shutdown leaves it."""
     power = slot.spec.power
-    if power is None or power.startup is None or power.shutdown is None or not power.has_known_driver(power.startup):
+    if (
+        power is None
+        or power.startup is None
+        or slot.spec.shutdown_pod_spec
+        or not power.has_known_driver(power.startup)
+    ):
         return
     (path, driver, settings), *shutdown = power.drivers()
     removes_power = any(is_relay(name, step) for _, name, step in shutdown)
     if driver == "wakeOnLan" and removes_power:
         yield f"{path} cannot boot a machine whose power the shutdown removes. Use the same relay for the startup"
+    elif is_relay(driver, settings) and not shutdown:
+        yield f"{path} cannot boot the machine while the relay is on. Add a shutdown, or use Wake-on-LAN"
     elif is_relay(driver, settings) and not removes_power and not settings.get("idleBelowWatts"):
         yield f"{path} cannot boot the machine while the relay is on. Set idleBelowWatts, or add it to the shutdown"
 

@@ -22,11 +22,11 @@ from typing import TYPE_CHECKING
 
 import aiohttp
 import structlog
+from keda import scaler
 from observed.cluster import real_cluster
 from observed.table import BRIEF, report
 from request import manifests
 from request.cluster import DRIVER_SECONDS, TIMEOUT, State, ollama_cluster, until
-from request.scaler import scaler
 
 from homelab_simulation.machines.spec import Power
 from kube_sandbox.apimachinery import objects

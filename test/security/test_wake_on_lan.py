@@ -20,20 +20,25 @@ PODS, JOBS = f"/api/v1/namespaces/{NAMESPACE}/pods", f"/apis/batch/v1/namespaces
 FORGED = {"annotations": {names.ANNOTATION_POWER_REQUEST: '{"driver": "wakeOnLan"}'}}
 
 
+def build_wake_job(cluster, name, **spec):
+    deployment = cluster.plane.client.get(f"/apis/apps/v1/namespaces/{OPERATOR_NAMESPACE}/deployments/{MANAGER}")
+    slot = Builders.slot(
+        spec={"startupPodSpec": None, "power": {"startup": {"wakeOnLan": {"mac": "52:54:00:12:34:56"}}}, **spec}
+    )
+    command = build_power_command(
+        slot, PowerAction.ON, deployment["spec"]["template"]["spec"]["containers"][0]["image"]
+    )
+    body = build_job(name, names.JOB_TYPE_STARTUP, slot, None, command, JobOptions())
+    body["metadata"] = {"name": name}
+    return body
+
+
 @pytest.fixture(scope="module")
 def job(cluster):
     """The manifest of a suspended Wake-on-LAN Job. The operator has created it, and the Job controller its pod."""
     install = InstallNamespaces(pools=NAMESPACE)
     cluster.apply_objects([*policies.wake_on_lan_objects(install, [NAMESPACE]), *pool_roles(install)])
-    deployment = cluster.plane.client.get(f"/apis/apps/v1/namespaces/{OPERATOR_NAMESPACE}/deployments/{MANAGER}")
-    slot = Builders.slot(
-        spec={"startupPodSpec": None, "power": {"startup": {"wakeOnLan": {"mac": "52:54:00:12:34:56"}}}}
-    )
-    command = build_power_command(
-        slot, PowerAction.ON, deployment["spec"]["template"]["spec"]["containers"][0]["image"]
-    )
-    body = build_job("wake", names.JOB_TYPE_STARTUP, slot, None, command, JobOptions())
-    body["metadata"] = {"name": "wake"}
+    body = build_wake_job(cluster, "wake")
     body["spec"]["template"]["spec"]["schedulerName"] = "none"
     cluster.actor(MANAGER_USER).api.create(JOBS, body)
     controller = cluster.plane.api("system:kube-controller-manager", ("system:masters",))
@@ -101,3 +106,10 @@ def test_editor_cannot_connect_to_the_pod_or_leave_the_policies(editor):
     assert_denied(policies.CONNECTIONS_POLICY, editor, "GET", f"/api/v1/namespaces/{NAMESPACE}/services/any/proxy/")
     unlabel = {"metadata": {"labels": {names.LABEL_WAKE_ON_LAN: None}}}
     assert_denied("cannot patch", editor, "PATCH", f"/api/v1/namespaces/{NAMESPACE}", unlabel)
+
+
+@pytest.mark.usefixtures("job")
+def test_operator_can_wake_a_standalone_machine_without_a_shutdown(cluster):
+    probe = {"tcpSocket": {"host": "nas.lan", "port": 22}}
+    body = build_wake_job(cluster, "nas", kubernetesNodeName=None, probe=probe, shutdownPodSpec=None)
+    assert cluster.actor(MANAGER_USER).api.request("POST", JOBS, body=body, query={"dryRun": "All"}).status == 201

@@ -13,9 +13,11 @@ _DROP_ALL = ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0))
 
 def drop_packets(listener, *, enabled=True):
     """Make the kernel discard every packet for a listening socket, without a reset. This needs no privileges."""
-    listener.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(_DROP_ALL)))
-    if not enabled:
-        listener.setsockopt(socket.SOL_SOCKET, _SO_DETACH_FILTER, 0)
+    if enabled:
+        listener.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(_DROP_ALL)))
+    else:
+        with contextlib.suppress(FileNotFoundError):  # There is no filter.
+            listener.setsockopt(socket.SOL_SOCKET, _SO_DETACH_FILTER, 0)
 
 
 def reply_with(response):

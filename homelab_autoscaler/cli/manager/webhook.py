@@ -158,7 +158,9 @@ def add_webhook(
         certificates = _create_managed_certificates(manager, flags, own_namespace)
     manager.add(certificates, needs_leader=False)
     server = WebhookServer(flags.address, certificates, manager.clock, manager.metrics)
-    handlers_by_path = build_handlers(manager, policy, pools_namespace, flags.nodes, cluster_api=cluster_api)
+    handlers_by_path = build_handlers(
+        manager, policy, pools_namespace, flags.nodes, allowed_probes=flags.probes, cluster_api=cluster_api
+    )
     for path, handler in handlers_by_path.items():
         server.register(path, handler)
     manager.add_webhook(server)

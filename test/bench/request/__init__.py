@@ -1,1 +1,1 @@
-"""The cluster of the `request` benchmark: the Ollama example, its machines, and a stand-in for KEDA."""
+"""The cluster of the `request` benchmark: the Ollama example and its machines."""
