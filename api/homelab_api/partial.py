@@ -83,7 +83,10 @@ class TolerantObject(KubeObject):
         unreadable |= {f"spec.{path}": value for path, value in dropped.items()}
         field = field or _first_field(unreadable)
         if field is not None:
-            spec = _partial_spec_class(models["spec"])(**vars(spec), dropped_field=field)
+            # A default need not be a valid value, for example the empty node name of a slot with a probe.
+            fields = models["spec"].model_fields
+            values = {name: value for name, value in vars(spec).items() if value != fields[name].default}
+            spec = _partial_spec_class(models["spec"])(**values, dropped_field=field)
         metadata = {**metadata, "unreadableField": field}
         return super().from_json({**body, "metadata": metadata, "spec": spec, "status": status})
 

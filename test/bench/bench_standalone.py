@@ -105,10 +105,12 @@ class Benchmark:
         return self._unsuspended[machine] - self._scheduled[machine], self._ready[machine] - answers_at
 
     async def _report_wakes(self, machines: Sequence[str]) -> None:
+        cpu = self._cluster.cpu_seconds()
         started, ready = zip(*await asyncio.gather(*map(self._wake, range(WAKES), machines)), strict=True)
         report(f"pod scheduled until Job unsuspended, {len(self._probed)} slots, longest", max(started), 2, "s")
         report(f"service answers until claim ready, {len(self._probed)} slots, longest", max(ready), 3, "s")
         print(f"medians: {percentile(started, 50):.2f} s and {percentile(ready, 50):.2f} s")
+        print(f"CPU time of the operator for each wake: {(self._cluster.cpu_seconds() - cpu) / WAKES:.2f} s")
 
     async def _writes(self) -> float:
         """Return the number of write requests so far, even those that changed nothing, except for heartbeats."""

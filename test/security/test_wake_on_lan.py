@@ -7,6 +7,7 @@ from harness.builders import Builders
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT
 
 from homelab_api import names
+from homelab_api.v2alpha1.node import SlotSpec
 from homelab_autoscaler.install.policies import wake_on_lan as policies
 from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces, pool_roles
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
@@ -22,9 +23,8 @@ FORGED = {"annotations": {names.ANNOTATION_POWER_REQUEST: '{"driver": "wakeOnLan
 
 def build_wake_job(cluster, name, **spec):
     deployment = cluster.plane.client.get(f"/apis/apps/v1/namespaces/{OPERATOR_NAMESPACE}/deployments/{MANAGER}")
-    slot = Builders.slot(
-        spec={"startupPodSpec": None, "power": {"startup": {"wakeOnLan": {"mac": "52:54:00:12:34:56"}}}, **spec}
-    )
+    power = {"startup": {"wakeOnLan": {"mac": "52:54:00:12:34:56"}}}
+    slot = Builders.slot().model_copy(update={"spec": SlotSpec.model_validate({"power": power, **spec})})
     command = build_power_command(
         slot, PowerAction.ON, deployment["spec"]["template"]["spec"]["containers"][0]["image"]
     )
@@ -38,7 +38,7 @@ def job(cluster):
     """The manifest of a suspended Wake-on-LAN Job. The operator has created it, and the Job controller its pod."""
     install = InstallNamespaces(pools=NAMESPACE)
     cluster.apply_objects([*policies.wake_on_lan_objects(install, [NAMESPACE]), *pool_roles(install)])
-    body = build_wake_job(cluster, "wake")
+    body = build_wake_job(cluster, "wake", kubernetesNodeName="worker")
     body["spec"]["template"]["spec"]["schedulerName"] = "none"
     cluster.actor(MANAGER_USER).api.create(JOBS, body)
     controller = cluster.plane.api("system:kube-controller-manager", ("system:masters",))
@@ -111,5 +111,5 @@ def test_editor_cannot_connect_to_the_pod_or_leave_the_policies(editor):
 @pytest.mark.usefixtures("job")
 def test_operator_can_wake_a_standalone_machine_without_a_shutdown(cluster):
     probe = {"tcpSocket": {"host": "nas.lan", "port": 22}}
-    body = build_wake_job(cluster, "nas", kubernetesNodeName=None, probe=probe, shutdownPodSpec=None)
+    body = build_wake_job(cluster, "nas", probe=probe)
     assert cluster.actor(MANAGER_USER).api.request("POST", JOBS, body=body, query={"dryRun": "All"}).status == 201
