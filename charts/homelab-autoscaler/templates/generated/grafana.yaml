@@ -90,7 +90,7 @@ data:
           "id": 2,
           "type": "stat",
           "title": "Requested",
-          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, DeleteNodes, DecreaseTargetSize.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -443,7 +443,7 @@ data:
           "id": 9,
           "type": "timeseries",
           "title": "Machines by power state",
-          "description": "`homelab_autoscaler_slot_power_state`: 1 for the observed power state of a machine. States: On, OnNotReady, NoHeartbeat, Off, NoNode, Unknown.",
+          "description": "`homelab_autoscaler_slot_power_state`: 1 for the observed power state of a machine. States: On, OnNotReady, NoHeartbeat, Off, NoResponse, NoNode, Unknown.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -487,7 +487,7 @@ data:
           "id": 10,
           "type": "timeseries",
           "title": "Active claims by source",
-          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, DeleteNodes, DecreaseTargetSize.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
