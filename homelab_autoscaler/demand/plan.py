@@ -222,7 +222,8 @@ class WakePlanner:
         if reason := self._why_ignored(pod):
             return PodVerdict(f"it wakes no machine, because {reason}")
         if not self._pools:
-            return PodVerdict("it wakes no machine, because no pool has spec.wakeOnDemand")
+            machine, pool = ("node", "pool of nodes") if self._on_demand else ("machine", "pool")
+            return PodVerdict(f"it wakes no {machine}, because no {pool} has spec.wakeOnDemand")
         if pod.uid in self.room_waits:
             return PodVerdict(self.room_waits[pod.uid].describe())
         choice = self._choose(explain=pod.key)
