@@ -18,7 +18,8 @@ FIELD_DIGESTS: Final = (
     "47856d7e540bd043",  # 9
     "1d066c1eaa8af033",  # 10
     "bf8756911539a98f",  # 11
-    "428ec6f68550d223",  # 12
+    "dc42c0251d7acb80",  # 12
+    "428ec6f68550d223",  # 13
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)

@@ -19,10 +19,13 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, NodeClaim
 
 
-def is_open_ended(claim: NodeClaim) -> bool:
-    """Return whether a user requested the machine without an end, and has not deleted the claim."""
+def is_renewable(slot: Node, claim: NodeClaim) -> bool:
+    """Return whether a user requested the machine without an end, and has not deleted the claim.
+
+    For a standalone machine, a claim with an expiry counts too. Otherwise a failed probe would end the request early.
+    """
     is_manual = source_of(claim) is MANUAL and not claim.spec.unsupported_reason  # An unknown source reads as Manual.
-    return is_manual and claim.spec.expires_at is None and not claim.deleting
+    return is_manual and (claim.spec.expires_at is None or slot.spec.probe is not None) and not claim.deleting
 
 
 def carries_request(slot: Node, claim: NodeClaim) -> bool:
@@ -30,7 +33,7 @@ def carries_request(slot: Node, claim: NodeClaim) -> bool:
     is_named = ManualRequest.read(slot) == ManualRequest(claim.uid)
     has_ended_request = claim.phase is ClaimPhase.COMPLETED or claim.status.reason is Reason.EMERGENCY_RECLAIM
     has_ended_request |= awaits_power_test(claim) and claim.status.reason is Reason.SUPERSEDED
-    return is_named and is_open_ended(claim) and not has_ended_request
+    return is_named and is_renewable(slot, claim) and not has_ended_request
 
 
 def find_claim_to_renew(slot: Node, claims: Iterable[NodeClaim]) -> NodeClaim | None:

@@ -18,7 +18,8 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted
 from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open_ended
+from homelab_autoscaler.claim.deadlines import is_expired
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_renewable
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, RESUMED_ADOPTION, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.takeover import Stage, Taker
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
@@ -41,10 +42,12 @@ def find_manual_request(snapshot: SlotSnapshot, operator: SourceState) -> NodeCl
     """Return the claim that the slot's `manual-request` annotation should name, or None if there is no such request."""
     claim = snapshot.owning_claim
     if claim is not None and claim.wants_machine and source_of(claim) is MANUAL:
-        return claim if is_open_ended(claim) else None  # The user's latest claim replaces an earlier request.
+        # The user's latest claim replaces an earlier request.
+        return claim if is_renewable(snapshot.slot, claim) and not is_expired(claim, snapshot.now) else None
     failed = find_claim_to_renew(snapshot.slot, snapshot.claims)
     if (
         failed is None
+        or (failed.spec.expires_at is not None and failed.spec.expires_at <= snapshot.now)
         or snapshot.is_reclaimed
         or snapshot.keep_off
         or (claim is not None and is_deleted_by_user(claim))
@@ -75,7 +78,11 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
         inherited = {ANNOTATION_OUTSIDE_WINDOW, names.ANNOTATION_POOL_CLAIM}
         annotations = {key: value for key, value in manual.metadata.annotations.items() if key in inherited}
         return ClaimRequest(
-            MANUAL, manual.spec.max_node_provision_time, annotations=annotations, requested_by=manual.spec.requested_by
+            MANUAL,
+            manual.spec.max_node_provision_time,
+            expires_at=manual.spec.expires_at,
+            annotations=annotations,
+            requested_by=manual.spec.requested_by,
         )
     if resumed is not None or slot.spec.paused or operator.schedule_objection(snapshot, None):
         return resumed

@@ -101,11 +101,11 @@ class SlotSnapshot(SlotObjects):
         """Whether the kubelet is known to have stopped.
 
         A missing Node or Lease counts as stopped only if no shutdown is pending. Otherwise the operator may have
-        powered the machine on, and it may still be booting.
+        powered the machine on, and it may still be booting. A kubelet can also register before it creates its Lease.
         """
         if self.heartbeat is not Heartbeat.NOT_FOUND:
             return self.heartbeat is Heartbeat.STOPPED
-        return not self.has_pending_shutdown
+        return not (self.has_pending_shutdown or self.is_running)
 
     @property
     def may_be_running(self) -> bool:

@@ -7,16 +7,19 @@ A device can repeat a credential in any encoding, so a message shows a device's 
 from __future__ import annotations
 
 import errno
+import io
 import json
 import os
 import socket
 import ssl
-from http.client import RemoteDisconnected
-from typing import Final
+import time
+from http.client import HTTPResponse, RemoteDisconnected
+from typing import Any, Final
 from xml.etree import ElementTree as ET
 
 MAX_REPLY_BYTES: Final = 256 * 1024
 """The size limit of one reply, both on the wire and after decompression."""
+_MAX_HEADER_BYTES: Final = 32 * 1024
 _MAX_XML_BYTES: Final = 16 * 1024
 """The XML parser repeats the namespace in each name, so its memory use can be quadratic. Intel AMT sends 3 KiB."""
 _EXPLANATION_FIELDS: Final = (
@@ -30,6 +33,53 @@ _MAX_EXPLANATION_ITEMS: Final = 4
 
 class ReplyTooLargeError(OSError):
     """A device sent more data than the limit. Network libraries treat an `OSError` as a lost connection."""
+
+
+class _LimitedReader(io.RawIOBase):
+    """Reads one response from a socket. `http.client` limits only the time between two reads, and not the size."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._connection = connection
+        self._stream = connection.makefile("rb", buffering=0)
+        self._deadline = time.monotonic() + (connection.gettimeout() or 0)  # For the whole response.
+        self.bytes_left = _MAX_HEADER_BYTES
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        seconds_left = self._deadline - time.monotonic()
+        if seconds_left <= 0:
+            raise TimeoutError
+        if self.bytes_left <= 0:
+            raise ReplyTooLargeError
+        self._connection.settimeout(seconds_left)
+        try:
+            count = self._stream.readinto(memoryview(buffer)[: self.bytes_left]) or 0
+        except ssl.SSLError as error:
+            # The request was sent, so this must not look like a failed handshake.
+            raise ConnectionAbortedError from error
+        self.bytes_left -= count
+        return count
+
+    def close(self) -> None:
+        self._stream.close()
+        super().close()
+
+
+class LimitedResponse(HTTPResponse):
+    """An HTTP response with a size limit. The socket's timeout applies to the whole response."""
+
+    def __init__(self, sock: socket.socket, *args: Any, **kwargs: Any) -> None:
+        super().__init__(sock, *args, **kwargs)
+        self.fp.close()
+        self._reader = _LimitedReader(sock)
+        self.fp = io.BufferedReader(self._reader)
+
+    def begin(self) -> None:
+        """Read the status line and the headers."""
+        super().begin()
+        self._reader.bytes_left += MAX_REPLY_BYTES
 
 
 _ERROR_TEXTS: Final = {

@@ -5,7 +5,6 @@ Responses are untrusted, so no message contains any part of one except the HTTP 
 
 from __future__ import annotations
 
-import re
 import socket
 import ssl
 import threading
@@ -14,12 +13,13 @@ from concurrent.futures import Future
 from contextlib import suppress
 from functools import cache
 from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException
 from typing import TYPE_CHECKING, Final
 
 import structlog
 
 from homelab_api.v2alpha1.probe import HttpGet, Probe, ProbeHandler, ProbeState, ProbeStatus, TcpSocket
-from homelab_autoscaler.power.replies import describe_error
+from homelab_autoscaler.power.replies import LimitedResponse, describe_error
 from homelab_autoscaler.slot.allowed_probes import ALLOW_HINT
 from homelab_autoscaler.slot.machine_addresses import parse_ip
 from homelab_autoscaler.util.sockets import resolve, seconds_until
@@ -30,16 +30,14 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _MAX_ADDRESSES: Final = 8
-_MAX_RESPONSE_BYTES: Final = 4096
-_FINAL_STATUS: Final = re.compile(rb"(?:HTTP/1\.1 1.*?\n\r?\n)?HTTP/1\.[01] ([2-9]\d\d)\s", re.DOTALL)
-"""Skips informational responses, such as 103 Early Hints."""
 _NOT_ALLOWED: Final = f"the probe is not allowed. To allow it, {ALLOW_HINT}"
 _INTERNAL_ERROR: Final = ProbeStatus(state=ProbeState.NO_RESPONSE, message="the probe failed. See the operator's log")
 
 
 class _ProbeError(Exception):
     def __init__(self, target: TcpSocket, cause: str, state: ProbeState = ProbeState.NO_RESPONSE) -> None:
-        super().__init__(f"{_host_and_port(target)}: {cause}")
+        host = f"[{target.host}]" if ":" in target.host else target.host
+        super().__init__(f"{host}:{target.port}: {cause}")
         self.state = state
 
 
@@ -130,18 +128,16 @@ def _find_failure(target: TcpSocket, address: str, timeout: float) -> str:
 
 
 def _find_http_failure(connection: socket.socket, target: HttpGet, deadline: float) -> str:
-    """Read up to the status. `http.client` would read megabytes of headers, and has no overall deadline."""
-    connection.sendall(
-        f"GET {target.path} HTTP/1.1\r\nHost: {_host_and_port(target)}\r\nUser-Agent: homelab-autoscaler\r\n"
-        "Accept: */*\r\nConnection: close\r\n\r\n".encode()
-    )
-    response = b""
-    while not (status := _FINAL_STATUS.match(response)):
-        connection.settimeout(seconds_until(deadline))
-        if len(response) >= _MAX_RESPONSE_BYTES or not (data := connection.recv(_MAX_RESPONSE_BYTES)):
-            return "no HTTP response. Check the port and the scheme"
-        response += data
-    return "" if int(status[1]) < HTTPStatus.BAD_REQUEST else f"HTTP status {int(status[1])}"
+    """Send the request over the open connection, and read only the status and the headers."""
+    client = HTTPConnection(target.host, target.port)
+    client.sock, client.response_class = connection, LimitedResponse
+    connection.settimeout(seconds_until(deadline))
+    try:
+        client.request("GET", target.path, headers={"User-Agent": "homelab-autoscaler", "Accept": "*/*"})
+        with client.getresponse() as response:
+            return "" if HTTPStatus.OK <= response.status < HTTPStatus.BAD_REQUEST else f"HTTP status {response.status}"
+    except HTTPException:
+        return "no HTTP response. Check the port and the scheme"
 
 
 @cache
@@ -149,7 +145,3 @@ def _tls_context() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return context
-
-
-def _host_and_port(target: TcpSocket) -> str:
-    return f"[{target.host}]:{target.port}" if ":" in target.host else f"{target.host}:{target.port}"

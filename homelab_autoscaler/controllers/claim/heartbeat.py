@@ -69,17 +69,14 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     deadline = timer_started_at + boot_window(claim, snapshot.slot, deps.settings)
     if snapshot.now < deadline:
         return min(deadline, next_poll)
-    # The current snapshot must confirm the stored loss. A claim with an expiry is never renewed, so a failed probe must
-    # not end it: the machine would be powered off early once it responds again.
-    has_probe = snapshot.slot.spec.probe is not None
-    if snapshot.heartbeat_lost is None or (has_probe and claim.spec.expires_at is not None):
-        return next_poll
+    if snapshot.heartbeat_lost is None:
+        return next_poll  # The stored loss is not enough to fail the claim. The current snapshot must confirm it.
     # The reboot of an upgrade can take longer than a boot window.
     extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
     delay_end = extension_end or _mass_failure_delay_end(deps.cached, deps.settings, snapshot, claim)
     if delay_end is not None:
         return min(delay_end, next_poll)
-    problem = "the probe has failed" if has_probe else "the kubelet sent no heartbeat"
+    problem = "the probe has failed" if snapshot.slot.spec.probe else "the kubelet sent no heartbeat"
     message = (
         f"{problem} for {format_duration(snapshot.now - lost_at)}. Check whether the machine is "
         "off, hung or disconnected from the network"

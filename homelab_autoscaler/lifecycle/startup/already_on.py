@@ -88,10 +88,17 @@ def _is_history_known(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         snapshot.slot.spec.probe
         or is_handover
         or is_kept_on
+        or _came_on_while_waiting(snapshot, claim)
         or snapshot.takeover.refused_at
         or _has_replaced_claim(snapshot)
     )
     return bool(is_followed) and not snapshot.shutdown_record.in_progress
+
+
+def _came_on_while_waiting(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the machine booted after the claim was created, for example a guest that starts with its host."""
+    record, created_at = snapshot.power_on_record, claim.metadata.creation_timestamp
+    return bool(record and record.is_manual and record.since and created_at and record.since > created_at)
 
 
 def _has_replaced_claim(snapshot: SlotSnapshot) -> bool:

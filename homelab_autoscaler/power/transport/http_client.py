@@ -33,6 +33,7 @@ from homelab_autoscaler.power.driver import (
 from homelab_autoscaler.power.redaction import Redactor
 from homelab_autoscaler.power.replies import (
     MAX_REPLY_BYTES,
+    LimitedResponse,
     ReplyTooLargeError,
     decode_body,
     decode_json,
@@ -66,7 +67,6 @@ _SOCKET_OPTIONS: Final = [
     *([(socket.IPPROTO_TCP, socket.TCP_SYNCNT, 2)] if hasattr(socket, "TCP_SYNCNT") else []),
 ]
 """Linux gives up connecting after about 7 seconds. A short connect timeout would also limit a slow TLS handshake."""
-_MAX_HEADER_BYTES: Final = 32 * 1024
 _REDIRECT_STATUSES: Final = frozenset(
     {HTTPStatus.MOVED_PERMANENTLY, HTTPStatus.TEMPORARY_REDIRECT, HTTPStatus.PERMANENT_REDIRECT}
 )
@@ -85,52 +85,8 @@ _NOT_HANDLED_STATUSES: Final = frozenset(
 _RECORDED_HEADERS: Final = ("Server", "Content-Type", "Content-Encoding", "Location", "Retry-After", "Allow")
 
 
-class _LimitedReader(io.RawIOBase):
-    """Reads one response from a socket. `requests` limits only the time between two reads, and not the size."""
-
-    def __init__(self, connection: socket.socket) -> None:
-        self._connection = connection
-        self._stream = connection.makefile("rb", buffering=0)
-        self._deadline = time.monotonic() + (connection.gettimeout() or 0)  # For the whole response.
-        self.bytes_left = _MAX_HEADER_BYTES
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        seconds_left = self._deadline - time.monotonic()
-        if seconds_left <= 0:
-            raise TimeoutError
-        if self.bytes_left <= 0:
-            raise ReplyTooLargeError
-        self._connection.settimeout(seconds_left)
-        try:
-            count = self._stream.readinto(memoryview(buffer)[: self.bytes_left]) or 0
-        except ssl.SSLError as error:
-            # The request was sent, so this must not look like a failed handshake.
-            raise ConnectionAbortedError from error
-        self.bytes_left -= count
-        return count
-
-    def close(self) -> None:
-        self._stream.close()
-        super().close()
-
-
-class _LimitedResponse(http.client.HTTPResponse):
-    def __init__(self, sock: socket.socket, *args: Any, **kwargs: Any) -> None:
-        super().__init__(sock, *args, **kwargs)
-        self.fp.close()
-        self._reader = _LimitedReader(sock)
-        self.fp = io.BufferedReader(self._reader)
-
-    def begin(self) -> None:
-        super().begin()  # Reads the status line and the headers.
-        self._reader.bytes_left += MAX_REPLY_BYTES
-
-
 class _LimitedHttpConnection(HTTPConnection):
-    response_class = _LimitedResponse
+    response_class = LimitedResponse
 
     def __init__(self, *args: Any, after_connect: Callable[[], None] | None, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)

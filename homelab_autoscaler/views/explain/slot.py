@@ -241,7 +241,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
         return "Its power Job cannot start. The Job continues once you fix the cause."
     is_claimed = claim is not None and claim.wants_machine
     if not is_claimed and find_claim_to_renew(snapshot.slot, snapshot.claims):
-        return "A user has claimed it without an end, so the operator keeps claiming it until you run `unclaim`."
+        return "A user has claimed it, so the operator keeps claiming it until that claim ends or you run `unclaim`."
     stays_off, powers_on = _describe_next_start(snapshot, closed_schedule)
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
     stays_on = _describe_end_of_claim(snapshot)
@@ -316,7 +316,7 @@ def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
         stays_on = "It stays on until its claim expires, and the claim is extended while the node is cordoned."
     elif claim is not None and claim.spec.expires_at:
         stays_on = "It stays on until its claim expires."
-    elif claim is not None and carries_request(snapshot.slot, claim):
+    elif claim is not None and carries_request(snapshot.slot, claim) and claim.spec.expires_at is None:
         stays_on = "It stays on until its claim is released. If the claim fails, the operator claims it again."
     elif claim is not None and is_released_when_idle(claim, snapshot.group):
         stays_on = "It stays on until no pod has needed it for the pool's idleTimeout."

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 def next_steps(snapshot: SlotSnapshot, end_of_claim: str) -> dict[DisplayStatus, str]:
     """Return what happens next in the statuses in which a standalone machine differs from a node."""
-    slot, claim = snapshot.slot, snapshot.owning_claim
+    slot = snapshot.slot
     steps, outcome = {}, describe_power_off(slot, force=snapshot.overrides_use)
     if why_left_on(snapshot):
         who = "The operator never" if why_stays_on(slot) else "Only a user or a power cut"
@@ -30,8 +30,9 @@ def next_steps(snapshot: SlotSnapshot, end_of_claim: str) -> dict[DisplayStatus,
         return steps
     if not (snapshot.power_cut and snapshot.power_cut.state is UpsState.RECOVERING):
         steps.setdefault(DisplayStatus.KEPT_ON, f"Once nothing else keeps it on, it is {outcome}.")
-    may_fail = not snapshot.is_running and claim is not None and claim.spec.expires_at is None
-    recovers = f"It becomes Ready again if its probes succeed{' before its claim fails' if may_fail else ''}."
+    recovers = (
+        f"It becomes Ready again if its probes succeed{'' if snapshot.is_running else ' before its claim fails'}."
+    )
     return {
         DisplayStatus.READY: f"{end_of_claim} Without a claim, it is {outcome}.",
         DisplayStatus.NOT_READY: f"{recovers} A failed probe never causes a power-off.",

@@ -13,6 +13,7 @@ from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.manual_request import ManualRequest
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -106,7 +107,7 @@ def test_boot_timeout_causes_no_power_off(cluster, fault, minutes):
     assert "off" not in cluster.commands()
     assert "ProbeFailed" in {entry.reason for entry in cluster.slot().status.conditions}
     getattr(cluster.prober, fault).clear()
-    wait_for_status(cluster, "Off" if minutes else "Ready")
+    wait_for_status(cluster, "Ready")
 
 
 @pytest.mark.parametrize("minutes", [None, 120])
@@ -120,6 +121,29 @@ def test_claimed_machine_outlasts_network_outage(cluster, minutes):
     cluster.run(900)
     assert "off" not in cluster.commands()
     assert cluster.slot().status.display_status == "Ready"
+
+
+def test_machine_that_falls_asleep_is_woken_until_its_claim_expires(cluster):
+    cluster.add_standalone_machine()
+    claim = claim_for(cluster, 30)
+    wait_for_status(cluster, "Ready")
+    cluster.press_power_button()
+    cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=900)
+    assert {entry.spec.expires_at for entry in cluster.claims()} == {claim.spec.expires_at}
+    cluster.advance_to("09:25")
+    cluster.press_power_button()
+    cluster.run(1800)
+    assert cluster.commands() == ["on", "off", "on", "off"]
+
+
+def test_failed_claim_is_not_renewed_after_its_expiry(cluster):
+    cluster.add_standalone_machine(never_boots=True)
+    claim_for(cluster, 20)
+    cluster.run(1200)
+    commands = cluster.commands()
+    cluster.run(2400)
+    assert (cluster.commands(), set(commands)) == (commands, {"on"})
+    assert ManualRequest.read(cluster.slot()) is None
 
 
 def test_released_machine_is_powered_off_only_when_it_responds_again(cluster):

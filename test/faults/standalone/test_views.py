@@ -108,6 +108,7 @@ def forbid_probes(cluster):
 EVENTS = {
     "silence": lambda cluster: cluster.prober.silent.add("m"),
     "break service": lambda cluster: cluster.prober.not_ready.add("m"),
+    "claim once": VirtualCluster.create_claim,  # A user's claim would be renewed after it fails.
     "use": lambda cluster: setattr(cluster.scripts.use["m"], "program", "smbd"),
     "press button": VirtualCluster.press_power_button,
     "add schedule": VirtualCluster.apply_schedule,
@@ -191,15 +192,15 @@ STATES = {
         ["only prevents a power-on", "Error: m is not off"],
     ),
     "wake-only, asleep": (WAKE_ONLY, [*EXPIRED, "press button", 100], ["m Off Off", "running=False"]),
-    "failed boot": (CHECKED, ["silence", "claim m --for 1h", 700], ["may be on or off", "running=None", "FAIL Probes"]),
+    "failed boot": (CHECKED, ["silence", "claim once", 700], ["may be on or off", "running=None", "FAIL Probes"]),
     "failed service": (
         CHECKED,
-        ["break service", "claim m --for 1h", 700],
+        ["break service", "claim once", 700],
         ["KeptOn On", "Keep the machine on", "FAIL Probes"],
     ),
     "failed service, kept off": (
         CHECKED,
-        ["break service", "claim m --for 1h", 700, "keep-off m --wait"],
+        ["break service", "claim once", 700, "keep-off m --wait"],
         ["output: .* m is off"],
     ),
     "frozen": (CHECKED, [ON, "freeze pool --for 1h", "unclaim m", 5], ["KeptOn On", "The freeze ends"]),

@@ -5,108 +5,22 @@ incubator.go of Tailscale, and md.c, btrfs/sysfs.c, nfsd/nfs4state.c, iscsi_targ
 nvme/target/debugfs.c of Linux.
 """
 
-import contextlib
 import shlex
-import subprocess
-from importlib.resources import files
 
 import pytest
-
-from kube_sandbox.testing.sync import eventually
+from namespace_machine import CHECK, boot
 
 pytestmark = pytest.mark.partners
 
-CHECK = "/usr/local/sbin/homelab-activity-check"
 CONFIG = "/etc/homelab-autoscaler/activity.conf"
 DROP_INS = "/etc/homelab-autoscaler/activity.d"
-ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "TERM": "xterm", "HOME": "/root", "SHELL": "/bin/bash"}
-BOOT = f"""
-exec 3<"$1"
-for folder in /run /tmp /root /sys /usr/local /proc/fs /var/lib /var/cache /var/log; do
-  mount -t tmpfs -o mode=755 none $folder
-done
-chmod 1777 /tmp
-mkdir -p /run/upper /run/work /run/sshd /root/.ssh /usr/local/bin /usr/local/sbin
-mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work none /etc
-mount -t devpts -o newinstance,ptmxmode=666 none /dev/pts
-rm -rf /etc/homelab-autoscaler /etc/profile.d
-cat <&3 >{CHECK}
-chmod 755 {CHECK}
-printf '%s:*:%s:0::/tmp:/bin/bash\\n' root 0 alice 1000 homelab-check 999 sshd 100 nobody 65534 >/etc/passwd
-printf '%s\\n' 'Defaults use_pty' 'ALL ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers
-hostname localhost
-ip link set lo up
-ssh-keygen -q -t ed25519 -N '' -f /run/key
-printf '%s\\n' 'HostName 127.0.0.1' 'IdentityFile /run/key' 'StrictHostKeyChecking no' 'LogLevel error' \\
-  'KexAlgorithms curve25519-sha256' 'ConnectionAttempts 9' >/etc/ssh/ssh_config
-/usr/sbin/sshd -f /dev/null -h /run/key -o AuthorizedKeysFile=/run/key.pub -o StrictModes=no \\
-  -o 'Subsystem sftp internal-sftp'
-mkfifo /run/keyboard
-echo booted
-cat
-"""
 LOGIN = "in use: alice used a terminal in the last hour"
 POD_CGROUP = "0::/kubepods.slice/kubepods-besteffort.slice/cri-containerd-1.scope"
 
 
-class Machine:
-    def __init__(self, pid):
-        self._enter = ["nsenter", f"--target={pid}", "-m", "-n", "-u", "-C", f"--pid=/proc/{pid}/ns/pid_for_children"]
-
-    def run(self, script, *, check=True):
-        command = [*self._enter, "setsid", "sh", "-ec", f"cd /tmp\n{script}"]
-        return subprocess.run(command, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True, timeout=60, check=check)
-
-    def start(self, command):
-        """Start a service, which reads what `type` sends. Return its PID."""
-        return int(self.run(f"{command} 0<>/run/keyboard >>/run/output 2>&1 & echo $!").stdout)
-
-    def start_named(self, name):
-        self.run(f"ln -s /bin/sleep /run/{name}")
-        pid = self.start(f"/run/{name} 1d")
-        self.until(f"grep -q {name[:15]} /proc/{pid}/comm")
-        return pid
-
-    def type(self, line):
-        self.run(f"printf '%s\\n' {shlex.quote(line)} >/run/keyboard")
-
-    def write(self, path, text):
-        self.run(f"printf '%s\\n' {shlex.quote(text)} | install -D /dev/stdin {shlex.quote(path)}")
-
-    def replace_proc(self, pid, name, text):
-        self.write(f"/run/{pid}.{name}", text)
-        self.run(f"mount --bind /run/{pid}.{name} /proc/{pid}/{name}")
-
-    def until(self, condition):
-        eventually(lambda: not self.run(condition, check=False).returncode, condition, 20)
-
-    def log_in(self, command=""):
-        self.start(f"ssh -tt alice@host {shlex.quote(command)}")
-        self.until("grep -q @localhost /run/output")
-
-    def set_last_input(self, minutes_ago):
-        self.run(f"touch -a -d '{minutes_ago} minutes ago' /dev/pts/[0-9]*")
-
-    def answer(self, flags="", through=""):
-        result = self.run(f"{through} {CHECK} {flags} 2>&1", check=False)
-        (line,) = result.stdout.splitlines()
-        assert result.returncode == line.startswith("unknown: ")
-        return line
-
-    def expect(self, answer, flags=""):
-        """Wait for an answer, and require it a second time."""
-        with contextlib.suppress(AssertionError):
-            eventually(lambda: self.answer(flags) == answer, answer, 20)
-        assert self.answer(flags) == answer, self.run("ps axf; cat /run/output", check=False).stdout
-
-
 @pytest.fixture(params=["debian", pytest.param("busybox", marks=pytest.mark.exhaustive)])
 def machine(request):
-    command = ["unshare", "--pid", "--kill-child", "--mount-proc", "--net", "--uts", "--cgroup", "setsid", "sh", "-ec"]
-    command += [BOOT, "sh", files("homelab_autoscaler.install") / "homelab-activity-check"]
-    with subprocess.Popen(command, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as init:
-        assert init.stdout.readline() == b"booted\n"
-        machine = Machine(init.pid)
+    with boot() as machine:
         if request.param == "busybox":
             machine.run("mkdir /run/bin; busybox --install -s /run/bin")
             machine.run(f"sed -i '1c #!/run/bin/sh\\nPATH=/run/bin:$PATH' {CHECK}")

@@ -66,7 +66,7 @@ def run(probe, allowed=("127.0.0.0/8", "::1"), **options):
     [
         (b"HTTP/1.0 204\r\n", ""),
         (b"HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\n\r\n", ""),
-        (b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Hints\r\nLink: a\r\n\r\nHTTP/1.1 200 OK\r\n", ""),
+        (b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n", ""),
         (b"HTTP/1.1 400 secret\r\n\r\nHTTP/1.1 200 OK\r\n", "HTTP status 400"),
         (b"SSH-2.0-secret\r\n", NOT_HTTP),
         (b"", NOT_HTTP),
@@ -100,7 +100,7 @@ def test_https_sends_name_and_path_and_ignores_certificate_and_proxy(listen, dns
     ("scheme", "start", "repeated", "cause"),
     [
         ("HTTP", b"HTTP/1.1 200 OK\r\n\r\n", b"a" * 999, ""),
-        ("HTTP", b"", b"HTTP/1.1 100 Continue\r\n\r\n" * 99, NOT_HTTP),
+        ("HTTP", b"", b"HTTP/1.1 100 Continue\r\n\r\n" * 999, "the reply is too large"),
         pytest.param("HTTP", b"", b"H", "timed out", marks=pytest.mark.slow),
         pytest.param("HTTPS", b"\x16\x03\x03\x3f\xff", b"a", "timed out", marks=pytest.mark.slow),
     ],

@@ -146,6 +146,7 @@ class VirtualPool(PoolClient):
         self.targets: list[TargetRead] = []
         self.ups = cluster.ups
         self.prober = cluster.prober
+        self.uses = cluster.scripts.use
         self.power = cluster.power
         self.add_machine = cluster.add_machine
         self.add_standalone_machine = cluster.add_standalone_machine
@@ -199,7 +200,7 @@ class VirtualPool(PoolClient):
 
     @property
     def use(self) -> MachineUse:
-        return self._cluster.scripts.use[MACHINE]
+        return self.uses[MACHINE]
 
     def fail_shutdowns(self, code: int | None) -> None:
         """Let shutdown Jobs exit with this code, without a command. None repairs them."""

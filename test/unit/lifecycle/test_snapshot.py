@@ -239,6 +239,11 @@ def test_unclaimed_not_ready_machine_is_shut_down_only_with_heartbeat(make, hear
     assert next_event(make.snapshot(node=make.node("False"), heartbeat=heartbeat).decision_input()) is next_operation
 
 
+def test_kubelet_that_has_registered_but_has_no_lease_yet_is_not_off(make):
+    snapshot = make.snapshot(node=make.node(ready="False"), heartbeat=Heartbeat.NOT_FOUND)
+    assert not snapshot.decision_input().off_confirmed
+
+
 def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
     jobs = [make.job("shutdown", "Complete", owner="uid-slot", ended=0)]
     claim = make.claim(phase="pending")

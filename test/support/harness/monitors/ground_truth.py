@@ -120,7 +120,9 @@ class GroundTruthMonitor(Monitor):
             facts.shutdown_sent = entry.command == "off"
             if facts.shutdown_sent:
                 facts.reclaimed_boot_id, facts.rebooted_while_idle = "", False
-            is_visibly_on = entry.result == "unchanged" and node_ready(entry.machine, state) == "True"
+            # A Node stays Ready for a while after a power-off, so it shows nothing about a machine that is booting.
+            is_up = state.power.get(entry.machine) != "booting" and node_ready(entry.machine, state) == "True"
+            is_visibly_on = entry.result == "unchanged" and is_up
             facts.powered_on_by_operator |= entry.command == "on" and not is_visibly_on
             # To the operator, a machine that goes down under a pending claim and comes back looks like a reboot.
             facts.button_pressed &= not starts_machine or facts.claimed_while_ready

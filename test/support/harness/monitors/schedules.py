@@ -209,6 +209,7 @@ class ClaimKeptDuringWindow(Monitor):
     """The operator does not delete a slot's claim while the window is open. Users and the autoscaler may.
 
     The operator may delete a duplicate claim, an expired, idle or shed claim, and that of a deleted or kept-off slot.
+    In the mode OnDemand, a host's claim is idle when its dependents are no longer requested.
     A claim can also fail, for example when its startup fails or its machine disappears.
     """
 
@@ -232,7 +233,13 @@ class ClaimKeptDuringWindow(Monitor):
         is_open = is_open and not is_kept_off(slot, entry.at, state)
         if not is_open or not slot_exists or other_claims or (expires_at is not None and expires_at <= entry.at):
             return
-        if annotations(entry.before).get(names.ANNOTATION_END_REASON) in {"UpsShed", "Idle"}:
+        reason, call = (
+            annotations(entry.before).get(names.ANNOTATION_END_REASON),
+            entry.before["spec"]["request"]["call"],
+        )
+        if reason in {"UpsShed", "Idle"} or (
+            (call, reason) == ("Dependency", "Expired") and window.body["spec"].get("mode") == "OnDemand"
+        ):
             return
         if state.author(entry) or (entry.deleted and deleted_by_operator(entry.uid, state)):
             yield f"claim {entry.name} was ended by a manager while its window is open"

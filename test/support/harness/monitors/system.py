@@ -34,7 +34,7 @@ class _Counts(NamedTuple):
 
 
 class TargetSizeMatchesClaims(Monitor):
-    """The target size equals the number of machines claimed other than for maintenance, and never exceeds the slots."""
+    """The target size equals the number of nodes claimed other than for maintenance, and never exceeds the slots."""
 
     guarantee = "S8"
 
@@ -48,7 +48,8 @@ class TargetSizeMatchesClaims(Monitor):
                 spec["slotRef"]["name"] for spec in specs if spec.get("request", {}).get("call") not in _BACKGROUND
             }
             slots = {slot["metadata"]["name"] for slot in state.all("slot")}
-            self._counts.append(_Counts(entry.at, len(claimed & slots), len(slots)))
+            nodes = {slot for slot in claimed & slots if not state.is_standalone(slot)}
+            self._counts.append(_Counts(entry.at, len(nodes), len(slots)))
         if isinstance(entry, ObjectChange) and entry.kind == "group" and entry.after is not None:
             reported = (entry.after.get("status") or {}).get("target") or 0
             max_slots = max(counts.slots for counts in _counts_since(self._counts, entry.at - _MAX_CACHE_AGE))

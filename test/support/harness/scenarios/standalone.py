@@ -7,12 +7,18 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from virtual.activity import ACTIVITY_CHECK
+from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
-from harness.scenarios.lifecycle import Scenario, shutdown
+from harness.scenarios.lifecycle import Scenario, shutdown, wait_until_off
+from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
+
+_HOST: Final = "lab-h"
 
 
 def standalone_claim_cycle(pool: VirtualPool, machine: str) -> None:
@@ -53,6 +59,59 @@ def wake_only(pool: VirtualPool, machine: str) -> None:
     pool.until("the probe fails", lambda: not pool.slot(machine).status.probe.state.is_up)
 
 
+def mount_wakes_machine(pool: VirtualPool, machine: str) -> None:
+    """A pod mounts a share, which keeps the machine on beyond the idle timeout."""
+    volumes = [{"name": "share", "nfs": {"server": f"{machine}.lan", "path": "/"}}]
+    create_pending_pod(pool.client, "backup", pool.namespace, nodeName="node-worker", volumes=volumes)
+    pool.until("ready", lambda: pool.slot(machine).status.phase == "ready")
+    pool.pass_time(90)
+    assert pool.power(machine) == "up"
+    pool.client.delete(Pod, "backup", pool.namespace, grace_period=0)
+
+
+def pod_wakes_host_and_guest(pool: VirtualPool, machine: str) -> None:
+    """A pending pod boots the host and then its guest. They stop in the opposite order."""
+    create_pending_pod(pool.client, "job", pool.namespace)
+    pool.until("the pod runs", lambda: pool.client.get(Pod, "job", pool.namespace).status.phase == "Running")
+    pool.settle()
+    pool.client.delete(Pod, "job", pool.namespace, grace_period=0)
+    pool.until("the guest is off", lambda: pool.power(machine) == "off")
+
+
+def power_cut_with_other_guest(pool: VirtualPool, machine: str) -> None:
+    """In a power cut, the host stays on for a guest that has no slot. Afterwards, it boots first."""
+    use = pool.uses[_HOST]
+    use.program = "guest 100 is running"
+    pool.ups.report(LOW_BATTERY)
+    pool.until("the guest is off", lambda: pool.slot(machine).status.phase == "off")
+    pool.until("the check", lambda: ActivityRecord.read(pool.slot(_HOST)).recently_used)
+    assert pool.power(_HOST) == "up"
+    use.program = ""
+    _wait_until_host_is_off(pool, machine)
+    pool.ups.report(MAINS)
+    pool.until("ready", lambda: pool.slot(machine).status.phase == "ready")
+    pool.settle()
+    pool.delete_claim(next(claim for claim in pool.claims() if claim.slot_name == machine))
+
+
+def _add_worker(pool: VirtualPool, _machine: str) -> None:
+    pool.add_machine("worker", on=True, create_slot=False, boot_seconds=1)
+
+
+def _add_host(pool: VirtualPool, _machine: str) -> None:
+    pool.add_standalone_machine(_HOST, boot_seconds=20.123)  # Between two probes, which orders the record.
+
+
+def _boot_with_host(pool: VirtualPool, machine: str) -> None:
+    _add_host(pool, machine)
+    _claim(pool, machine)
+
+
+def _wait_until_host_is_off(pool: VirtualPool, machine: str) -> None:
+    for name in (_HOST, machine):
+        wait_until_off(pool, name)
+
+
 def _claim(pool: VirtualPool, machine: str) -> None:
     claim = pool.create_claim(machine, Call.MANUAL)
     pool.until("ready", lambda: pool.phase(claim) == "ready")
@@ -61,9 +120,13 @@ def _claim(pool: VirtualPool, machine: str) -> None:
 _STANDALONE: Final = {"standalone": True, "activityCheck": ACTIVITY_CHECK}
 _ON_DEMAND: Final = {"wakeOnDemand": {"idleTimeout": "1m"}}
 _scenario = partial(Scenario, slot=_STANDALONE, group=_ON_DEMAND, virtual_only=True)
+_with_host = partial(Scenario, slot={"dependsOn": [_HOST]}, wait_for_end=_wait_until_host_is_off, virtual_only=True)
 STANDALONE_SCENARIOS: Final = (
     _scenario(standalone_claim_cycle),
     _scenario(probe_fails_during_boot),
     _scenario(probe_fails_at_release, before=_claim),
     _scenario(wake_only, slot={"standalone": True, "shutdownPodSpec": None}),
+    _scenario(mount_wakes_machine, before=_add_worker),
+    _with_host(pod_wakes_host_and_guest, before=_add_host, group=_ON_DEMAND | {"template": {"capacity": CAPACITY}}),
+    _with_host(power_cut_with_other_guest, before=_boot_with_host, group={"ups": UPS_SPEC}),
 )

@@ -48,6 +48,7 @@ class Computer:
         drivers: When each running driver started, by its action, such as "off".
         kill_startup: Its next startup Job is killed after it has sent its command.
         has_power_off: The machine has accepted a driver's power-off in this boot.
+        is_watched: A shutdown Job has sent its command, and waits until the machine is off.
         unproven_at: When the last shutdown Job ended that sent a command and left its effect open.
         appeared_at: When the person last made it appear, by a boot or with its cable. None after a driver's boot.
         with_owner: It has an owner, who made it appear and has not returned it.
@@ -79,6 +80,7 @@ class Computer:
     drivers: dict[str, float] = field(default_factory=dict)
     kill_startup: bool = False
     has_power_off: bool = False
+    is_watched: bool = False
     unproven_at: float | None = None
     appeared_at: float | None = None
     with_owner: bool = False

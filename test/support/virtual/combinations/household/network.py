@@ -77,6 +77,7 @@ class Network(threading.local):
         except _JobKilled:
             code, text = drivers.SIGKILL_EXIT_CODE, "killed"
         computer.drivers.pop(action, None)
+        computer.is_watched &= action != "off"
         # A stopped Job is deleted together with its result.
         if action == "off" and (context.was_stopped or (self._sent and (code or computer.machine.is_on))):
             computer.unproven_at = self._cluster.seconds
@@ -187,7 +188,7 @@ class Network(threading.local):
 
     def _power_off(self) -> None:
         computer = self._computer
-        self._sent = True
+        self._sent = computer.is_watched = True
         if computer.has_power_off or not computer.is_up:
             return
         if computer.fault is Fault.LOST or self._is_inhibited():

@@ -173,6 +173,8 @@ class Household(Homelab):
         return self._stop(computer, "the person shuts it down")
 
     def suspend(self, computer: Computer) -> str:
+        if computer.is_watched:  # No operator can tell this from the shutdown. See docs/design/powered-on.md.
+            return ""
         return self._stop(computer, "the person suspends it", suspends=True, stop_seconds=1)
 
     def _stop(self, computer: Computer, description: str, **behaviour: Any) -> str:
@@ -317,10 +319,10 @@ class Household(Homelab):
             self.run(STEP_SECONDS)
 
         def echo(line: str) -> None:
-            if line.startswith(("Draining", "Powering on")):
+            if line.startswith(("Draining", "Powering")):
                 self.note(f"{computer.name}: power test: {line}")
                 computer.under_test = computer.released_by_person = True
-                computer.ordered_off |= line.startswith("Draining")
+                computer.ordered_off |= not line.startswith("Powering on")
 
         def confirm(_: str) -> bool:
             computer.confirmed_logins = True

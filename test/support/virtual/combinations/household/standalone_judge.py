@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
 _WAKE_SECONDS: Final = 360
 """Enough for a host to finish a shutdown and boot again."""
+_REBOOT_SECONDS: Final = 780
+"""The boot timeout, for which a claimed machine that has gone down may just be rebooting."""
 _BACKOFF_SECONDS: Final = 2700
 """How long the startups that a fault has caused to fail may delay the next one."""
 
@@ -23,14 +25,17 @@ class _WakeJudge(Judge):
     """Adds rule 7."""
 
     _off_since = math.inf
-    _disturbed_at = -math.inf
+    _disturbed_at = _claimed_and_on_at = -math.inf
 
     def sample(self) -> None:
         super().sample()
         computer, now = self._computer, self._cluster.seconds
         if any(each.has_fault for each in (computer, computer.host) if each):
             self._disturbed_at = now
-        is_due = self._must_wake() and now > self._disturbed_at + _BACKOFF_SECONDS
+        if computer.machine.is_on and (computer.untested or computer.window or now < computer.claimed_until):
+            self._claimed_and_on_at = now
+        due_at = max(self._disturbed_at + _BACKOFF_SECONDS, self._claimed_and_on_at + _REBOOT_SECONDS)
+        is_due = self._must_wake() and now > due_at
         self._off_since = min(self._off_since, now) if is_due and not computer.machine.is_on else math.inf
         if now - self._off_since > _WAKE_SECONDS:
             self._report("rule 7", f"has been off for six minutes although {min(self.requests())} wants it")
