@@ -5,6 +5,7 @@ metadata:
   name: hypervisors
   namespace: homelab-pools
 spec:
+  adoptRunningMachines: true  # do not power off a running machine when it is added
   wakeOnDemand: {}
 ---
 apiVersion: infra.homecluster.dev/v2alpha1

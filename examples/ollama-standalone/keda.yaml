@@ -13,7 +13,7 @@ spec:
     concurrency: {targetValue: 100}
     requestRate: {targetValue: 100, window: 1m}
   timeouts:
-    readiness: 10m  # must outlast a shutdown, --power-off-wait and a boot
+    readiness: 10m  # must outlast a shutdown, a pause of two minutes and a boot
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject

@@ -43,7 +43,7 @@ spec:
           image: nginxinc/nginx-unprivileged:1.28-alpine
           ports:
             - {name: http, containerPort: 8080}
-          readinessProbe:  # Ollama answers it, so KEDA holds requests until the machine has booted
+          readinessProbe:  # nginx forwards it to Ollama, so KEDA holds requests until the machine has booted
             httpGet: {path: /, port: http}
             periodSeconds: 2
           resources:

@@ -25,8 +25,8 @@ if TYPE_CHECKING:
 FAILURE_THRESHOLD: Final = 5
 """A probe that succeeded must fail this often in a row before the status changes."""
 # Multiples of the setting `machine_poll`, which applies while a change is expected.
-_WHILE_ON: Final = 10
-_WHILE_OFF: Final = 60
+_INTERVAL_FACTOR_ON: Final = 10
+_INTERVAL_FACTOR_OFF: Final = 60
 _NO_PROBER: Final = ProbeStatus(
     state=ProbeState.NOT_ALLOWED, message="no address may be probed. Set the Helm value probes.allowed"
 )
@@ -111,7 +111,7 @@ class ProbeReconciler:
         if poll.status is None or poll.failures or self._is_starting(slot):
             return shortest
         may_be_on = poll.status.state.is_up or any(claim.holds_machine for claim in self._claims(slot))
-        return shortest * (_WHILE_ON if may_be_on else _WHILE_OFF)
+        return shortest * (_INTERVAL_FACTOR_ON if may_be_on else _INTERVAL_FACTOR_OFF)
 
     def _is_starting(self, slot: Node) -> bool:
         return any(claim.is_starting_up for claim in self._claims(slot))

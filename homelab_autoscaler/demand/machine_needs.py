@@ -31,24 +31,24 @@ class MachineNeed(NamedTuple):
     Attributes:
         pod: The pod.
         slot: The machine's slot.
-        is_volume: Whether a volume names the machine, and not only the annotation.
+        is_from_volume: Whether a volume names the machine, and not only the annotation.
         why_no_wake: Why the pod may not wake the machine, worded to follow "because", or "".
     """
 
     pod: PodSummary
     slot: Node
-    is_volume: bool
+    is_from_volume: bool
     why_no_wake: str
 
     @property
-    def is_mount(self) -> bool:
+    def may_be_mounted(self) -> bool:
         """Whether the pod may have mounted the volume."""
-        return self.is_volume and bool(self.pod.state.node_name)
+        return self.is_from_volume and bool(self.pod.state.node_name)
 
     @property
     def keeps_on(self) -> bool:
         """Whether the pod may keep the machine on. A mount does even if it may not wake the machine."""
-        return self.is_mount or not self.why_no_wake
+        return self.may_be_mounted or not self.why_no_wake
 
 
 def named_slots(pod: PodSummary) -> list[str]:
@@ -128,14 +128,14 @@ class MachineNeeds:
 
     def mounts(self, slot: Node) -> list[PodSummary]:
         """Return the pods that may have a share of the machine mounted now."""
-        return [need.pod for need in self.of_slot(slot) if need.is_mount and self.is_current(need)]
+        return [need.pod for need in self.of_slot(slot) if need.may_be_mounted and self.is_current(need)]
 
     def blocking_pods(self, slot: Node) -> list[BlockingPod]:
         """Return the pods that keep the machine on now, oldest first."""
         return [self._describe(need) for need in self.of_slot(slot) if need.keeps_on and self.is_current(need)]
 
     def _describe(self, need: MachineNeed) -> BlockingPod:
-        reason = "uses a share of the machine" if need.is_volume else "names the machine in needs-machines"
+        reason = "uses a share of the machine" if need.is_from_volume else "names the machine in needs-machines"
         fix = "wait until it ends" if need.pod.is_task else "stop the pod while it is unused"
         if (node := self._view.node_named(need.pod.state.node_name)) and node.status_unknown:
             fix = f"if its node {node.name} is off and stays off, taint it with {_OUT_OF_SERVICE}:NoExecute"

@@ -1,7 +1,7 @@
 """Decides when a dependent may start, and when its hosts must be on. This module writes nothing.
 
-A dependent starts only under a host's ready claim, and a host stops only after its claim has ended. Both create their
-suspended Job before the uncached check, so at least one sees the other. See docs/design/standalone-machines.md.
+A dependent starts only under a host's ready claim, and a host stops only after its claim has ended. Each creates a
+suspended Job and then checks the API server, so they cannot both proceed. See docs/design/standalone-machines.md.
 """
 
 from __future__ import annotations
@@ -112,7 +112,7 @@ def dependency_intent(inputs: IntentInput) -> Intent:
         return Intent(request=None if any(_host_problems(host, inputs)) else request, recheck_at=recheck_at)
     if claim is None or not claim.wants_machine or source_of(claim) is not DEPENDENCY:
         return Intent()
-    release = Release(Reason.EXPIRED, "no machine that depends on it is requested", _release_delay(inputs))
+    release = Release(Reason.EXPIRED, "no machine that depends on it is requested", _why_claim_is_kept(inputs))
     return Intent(release=release, recheck_at=recheck_at)
 
 
@@ -132,7 +132,7 @@ def _requests_host(dependent: SlotSnapshot, inputs: IntentInput) -> bool:
     )
 
 
-def _release_delay(inputs: IntentInput) -> str:
+def _why_claim_is_kept(inputs: IntentInput) -> str:
     """Return why a running host keeps a claim that no dependent requests, or ""."""
     host = inputs.snapshot
     if not host.is_running:

@@ -145,7 +145,7 @@ def _describe_needs(
 ) -> Iterator[str]:
     """Yield sentences about the machines that the pod names or mounts."""
     for need in needed:
-        source = "one of its volumes" if need.is_volume else f"its annotation {names.ANNOTATION_NEEDS_MACHINES}"
+        source = "one of its volumes" if need.is_from_volume else f"its annotation {names.ANNOTATION_NEEDS_MACHINES}"
         yield f"The pod needs machine {need.slot.name} because of {source}."
         if not planner.needs.is_current(need):
             yield "That has no effect until the pod is scheduled to a running machine, or a machine boots for it."

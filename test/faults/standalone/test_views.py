@@ -15,7 +15,7 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import NodeReclaim
+from homelab_api.v2alpha1 import Call, NodeReclaim
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.redaction import ReportRedactor
@@ -105,10 +105,16 @@ def forbid_probes(cluster):
     cluster.restart()
 
 
+def claim_once(cluster):
+    """Unlike a user's claim, this one is not renewed after it fails."""
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1h"})
+    cluster.create_claim(call=Call.WAKE_ON_DEMAND)
+
+
 EVENTS = {
     "silence": lambda cluster: cluster.prober.silent.add("m"),
     "break service": lambda cluster: cluster.prober.not_ready.add("m"),
-    "claim once": VirtualCluster.create_claim,  # A user's claim would be renewed after it fails.
+    "claim once": claim_once,
     "use": lambda cluster: setattr(cluster.scripts.use["m"], "program", "smbd"),
     "press button": VirtualCluster.press_power_button,
     "add schedule": VirtualCluster.apply_schedule,

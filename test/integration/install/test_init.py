@@ -16,7 +16,7 @@ from devices.openssh import FreshMachine, OpenSshMachine
 from devices.sushy import SushyBmc
 from devices.talos import TalosMachine
 from driver_pages import yaml_documents
-from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
+from installed.cluster import OPERATOR_NAMESPACE, ROOT, InstalledCluster
 from terminal import run_in_terminal
 from web_site import WebClient, serve_with_sign_in
 
@@ -638,6 +638,23 @@ def test_standalone_machine_is_written_for_git_then_applied_and_kept_on(lab):
         assert not re.search(r"(?i)\b(node|drain|kubelet)", (first + later).replace(block, ""))
         assert f"already has the slot {nas}" in lab.init("other", address, code=2).stderr
         assert (lab.file.read_text(), lab.claim_sources(), sshd.commands()) == (written, {nas: "Manual"}, [])
+
+
+@pytest.mark.exhaustive
+@pytest.mark.partners
+@pytest.mark.parametrize(("page", "host"), [("hypervisor", "127.0.81.4"), ("ollama-standalone", "127.0.81.5")])
+def test_command_on_use_case_page_adds_the_slot_to_the_example(lab, page, host):
+    command = re.search("homelab-autoscaler init (.+)", (ROOT / f"docs/use-cases/{page}.md").read_text())[1]
+    name, *_, file = command.split()
+    example = yaml.safe_load_all((ROOT / file).read_text())
+    lab.file.write_text(yaml.safe_dump_all(body for body in example if body["metadata"]["name"] != name))
+    with lab.device(FreshMachine) as sshd, socket.create_server((host, 0)) as service:
+        flags = command.replace(file, str(lab.file)).replace("ADDRESS", f"{host}:{service.getsockname()[1]}").split()
+        settings = [f"wakeOnLan.mac=52:54:00:81:00:0{host[-1]}", "ssh.host=localhost", f"ssh.port={sshd.port}"]
+        output = lab.init(*flags, "--power=wol+ssh", *(f"--set={text}" for text in settings), "--apply").stdout
+    assert f"keeps {name} on until its power test passes" in output
+    assert "activityCheck" in lab.slots_in_file()[name]
+    assert "vm-1" not in {slot.name for slot in lab.cluster.client.list(Node, POOLS_NAMESPACE).items}
 
 
 @pytest.mark.exhaustive
