@@ -11,6 +11,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.usage import BlockingPod, is_workload
+from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.machine_addresses import hosts_of
 from homelab_autoscaler.slot.pending_shutdown import find_orphaned_shutdown
@@ -120,7 +121,7 @@ class MachineNeeds:
         slots = view.slots_for_node(node_name)
         is_claimed = any(claim.holds_machine for slot in slots for claim in view.claims_of(slot))
         is_orphaned = any(find_orphaned_shutdown(slot, view.claims_of(slot), ()) for slot in slots)
-        return bool(slots) and not (is_claimed or is_orphaned)
+        return bool(slots) and not (is_claimed or is_orphaned or any(map(power_unknown_since, slots)))
 
     def of_slot(self, slot: Node) -> Sequence[MachineNeed]:
         """Return the needs of all pods for the machine, oldest pod first. They may not be current."""

@@ -17,6 +17,7 @@ from homelab_autoscaler.claim.sources import AUTOSCALER, DEPENDENCY, WAKE_ON_DEM
 from homelab_autoscaler.claim.takeover import Cause
 from homelab_autoscaler.lifecycle.intent import Intent, Release
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
 from homelab_autoscaler.slot.depends_on import describe_cycle, reported_host_problem
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.keep_off import unreadable_keep_off
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.intent import IntentInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 _RETRY_DELAY: Final = timedelta(minutes=1)
 """A host is unavailable for this long after a failed boot, so that pending pods try another machine first."""
@@ -90,16 +92,38 @@ def _stays_unusable(host: SlotSnapshot, inputs: IntentInput) -> bool:
     return claim.phase is ClaimPhase.READY or (is_overdue and bool(unusable_node_wait(host) or not may_power_on(claim)))
 
 
-def find_running_dependent(host: SlotSnapshot) -> str:
+def find_running_dependent(host: SlotSnapshot, settings: Settings) -> str:
     """Return the name of a dependent that is on, starting or stopping, or "".
 
-    A dependent that has only a pending shutdown or an unknown state is left to the host's activity check.
+    The host's activity check alone decides about a dependent whose state is unknown, or that a power cut cannot stop.
     """
+    is_shedding = shed_drain_timeout(host) is not None
     for dependent in host.dependents:
+        if is_shedding and dependent.is_shed and not waits_in_power_cut(host, dependent, settings):
+            continue
         is_booting = any(claim.is_starting_up and claim.status.power_requested_at for claim in dependent.claims)
-        if dependent.is_running or dependent.awaits_probe or is_booting or dependent.unfinished_jobs():
+        is_changing = is_booting or dependent.unfinished_jobs() or dependent.may_be_stopping
+        if dependent.is_running or dependent.awaits_probe or is_changing:
             return dependent.slot.name
     return ""
+
+
+def waits_in_power_cut(server: SlotSnapshot, client: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether a shed host or NAS still waits for a machine that uses it. The battery limits that wait."""
+    if server.group is None or client.group is None or client.group.spec.ups is None:
+        return False
+    cut, own, other = client.power_cut, server.group.status.ups, client.group.status.ups
+    if own is None or own.since is None or server.group.spec.ups is None:
+        return False
+    if cut is not None and not client.is_shed and client.group.spec.ups.nut == server.group.spec.ups.nut:
+        return True  # The client's pool sheds later, at the latest when their battery is low.
+    since = max(own.since, other.since) if client.is_shed and other and other.since else own.since
+    wait = timedelta(seconds=settings.retry_interval)  # Each pool reads its UPS at a different time.
+    # A shed machine that still has its claim after that is kept on by a guard.
+    is_kept_on = client.is_shed and (client.is_reclaimed or any(claim.wants_machine for claim in client.claims))
+    if cut is not None and not is_kept_on:
+        wait += 2 * cut.drain_timeout + timedelta(seconds=settings.power_off_wait)  # Pods, then volumes.
+    return abs(server.now - since) < wait
 
 
 def dependency_intent(inputs: IntentInput) -> Intent:
@@ -137,7 +161,7 @@ def _why_claim_is_kept(inputs: IntentInput) -> str:
     host = inputs.snapshot
     if not host.is_running:
         return ""
-    if name := find_running_dependent(host):
+    if name := find_running_dependent(host, inputs.settings):
         return f"machine {name} may still be on"
     if host.slot.spec.probe is not None and _stays_unusable(host, inputs):
         return str(host.unusable_reason)  # The failed probe may be why the dependent's claim has ended.

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import find_condition
 from homelab_api.driver_catalog import is_relay
-from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
 
@@ -86,11 +86,15 @@ def _is_down_without_shutdown(snapshot: SlotSnapshot) -> bool:
     slot, sent_at, since = snapshot.slot, snapshot.shutdown_record.maybe_sent_at, snapshot.observation.since
     if slot.spec.probe is None and not snapshot.is_host:
         return False
-    if sent_at is None or is_reported(slot) or _uses_relay(slot, PowerAction.OFF):
+    if sent_at is None or _uses_relay(slot, PowerAction.OFF):
         return True
+    if (since or sent_at) > sent_at + timedelta(seconds=snapshot.power_off_wait):
+        return True  # It has responded since then.
     last = slot.status.last_claim
-    was_started_since = last is not None and (last.requested_at or sent_at) > sent_at
-    return was_started_since or (since or sent_at) > sent_at + timedelta(seconds=snapshot.power_off_wait)
+    if last is None or last.reason is Reason.STARTUP_JOB_FAILED:
+        return False  # For example, the plug was unreachable. The retry needs the same power cycle.
+    has_failed_since = last.phase is ClaimPhase.FAILED and (last.requested_at or sent_at) > sent_at
+    return has_failed_since or is_reported(slot)  # It may have booted with a broken probe.
 
 
 def _uses_relay(slot: Node, action: PowerAction) -> bool:

@@ -231,9 +231,7 @@ class SlotSnapshot(SlotObjects):
         claim = self.owning_claim
         is_requested = claim is not None and claim.wants_machine
         shutdown_pending = not is_requested and self.has_pending_shutdown
-        # A probe fails as soon as its service stops, which can be long before the machine is off.
-        may_be_stopping = self.slot.spec.probe is not None and is_requested
-        if ended is None or not (self.is_running or shutdown_pending or may_be_stopping):
+        if ended is None or not (self.is_running or shutdown_pending or (is_requested and self.may_be_stopping)):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None
@@ -243,6 +241,12 @@ class SlotSnapshot(SlotObjects):
         record = self.shutdown_record
         has_ended = any(job.finished and job.name == record.job_name for job in self.jobs)
         return record.in_progress and record.sent_no_command and not has_ended
+
+    @property
+    def may_be_stopping(self) -> bool:
+        """Whether a standalone machine was shut down just now. Its probe can fail long before it is off."""
+        ended = self.shutdown_ended_at() if self.slot.spec.probe else None
+        return ended is not None and self.now < ended + timedelta(seconds=self.power_off_wait)
 
     def next_shutdown_at(self) -> datetime | None:
         """Return when a shutdown can start that waits only for the settle time of an earlier boot, or None."""

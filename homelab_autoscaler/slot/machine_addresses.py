@@ -28,11 +28,15 @@ def canonical_host(host: str) -> str:
 
 
 def hosts_of(slot: Node) -> set[str]:
-    """Return the probe's host, its aliases and the address that last responded. Empty for a slot without a probe."""
+    """Return the probes' hosts, the aliases and the address that last responded. Empty for a slot without a probe."""
     probe, status = slot.spec.probe, slot.status.probe
-    if probe is None or probe.target is None:
+    if probe is None:
         return set()
-    hosts = (probe.target.host, *probe.aliases, status.address if status else "")
+    hosts = (
+        *(entry.target.host for entry in probe.handlers if entry.target),
+        *probe.aliases,
+        status.address if status else "",
+    )
     return {canonical_host(host) for host in hosts if host}
 
 

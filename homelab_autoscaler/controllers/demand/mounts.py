@@ -8,9 +8,10 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.guards.base import Mounts
+from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.demand.cluster import ClusterView
@@ -37,6 +38,13 @@ class WatchedMounts(Mounts):
         """Remember each node with a mount until it is off, because its drain removes the pods earlier."""
         self._nodes = {
             slot.uid: {pod.state.node_name for pod in needs.mounts(slot)}
-            | {name for name in self._nodes.get(slot.uid, ()) if not needs.is_confirmed_off(name)}
+            | {name for name in self._earlier_nodes(view, slot) if not needs.is_confirmed_off(name)}
             for slot in view.all(Node)
+            if slot.spec.probe
         }
+
+    def _earlier_nodes(self, view: ClusterView, slot: Node) -> Iterable[str]:
+        if slot.uid in self._nodes:
+            return self._nodes[slot.uid]
+        # After a restart in a power cut, any node may have been drained already.
+        return self._workloads.node_names() if find_power_cut(view.group_of(slot)) else ()

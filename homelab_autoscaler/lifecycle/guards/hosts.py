@@ -20,7 +20,7 @@ def host_not_ready(inputs: GuardInput) -> Blocked | None:
 
 def dependent_running(inputs: GuardInput) -> Blocked | None:
     """A host stays on while a machine that depends on it is on, starting or stopping."""
-    if not (name := find_running_dependent(inputs.snapshot)):
+    if not (name := find_running_dependent(inputs.snapshot, inputs.settings)):
         return None
     message = (
         f"machine {name} depends on this machine and may still be on. To power it off, run "

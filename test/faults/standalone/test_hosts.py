@@ -444,3 +444,28 @@ def test_guest_that_starts_with_its_host_is_used_without_delay(cluster, kind):
     cluster.run(62)
     cluster.press_power_button()
     wait(cluster, lambda: cluster.phase(claim) == "ready", within=90)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("dependent", ["wake-only", "reclaimed"])
+def test_power_cut_does_not_wait_for_a_dependent_that_it_cannot_stop(cluster, dependent):
+    for pool in ("pool", "hosts"):
+        cluster.apply_group(pool, ups=UPS_SPEC)
+    add_host(cluster)
+    if dependent == "wake-only":
+        cluster.add_standalone_machine(slot={"dependsOn": ["host"], "shutdownPodSpec": None})
+    else:
+        add_guest(cluster)
+    start_guest(cluster)
+    if dependent == "reclaimed":
+        reclaim(cluster, "m")
+    cluster.ups.report(LOW_BATTERY)
+    cluster.until("off", lambda: cluster.power("host") == "off", within=240)
+
+
+@pytest.mark.exhaustive
+def test_host_waits_for_slow_shutdown_of_a_standalone_dependent(cluster):
+    add_host(cluster)
+    cluster.add_standalone_machine(slot={"dependsOn": ["host"]}, stop_seconds=100)
+    cluster.delete_claim(start_guest(cluster))
+    wait_until_off(cluster, within=240)

@@ -8,7 +8,7 @@ from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.dry_run import restart_and_read_dry_run
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
-from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
+from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -373,3 +373,50 @@ def test_many_needed_machines_cause_no_idle_writes(cluster):
     before = cluster.client.list(Node).items, cluster.claims(), len(cluster.reported)
     cluster.run(320)
     assert before == (cluster.client.list(Node).items, cluster.claims(), len(cluster.reported))
+
+
+@pytest.mark.exhaustive
+def test_mount_counts_while_the_power_state_of_its_node_is_unknown(cluster):
+    cluster.add_machine("w", slot={"killIfCommands": ["steam"]})
+    cluster.claim_and_wait_until_ready("w")
+    add_pod(cluster, node="node-w")
+    wait_for(cluster, "Ready")
+    cluster.set_behaviour("w", kubelet_hung=True)
+    cluster.run(1200)
+    assert (cluster.slot("w").status.display_status, cluster.commands()) == ("Unknown", ["on"])
+
+
+@pytest.mark.exhaustive
+def test_forced_shutdown_of_a_host_waits_for_a_later_mount(cluster):
+    cluster.add_machine("guest", slot={"dependsOn": ["m"]})
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.scripts.use["m"].program = "guest 100 is running"
+    release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+    cluster.run(60)
+    add_pod(cluster)
+    cluster.scripts.use["m"].program = ""
+    cluster.run(700)
+    assert (cluster.commands(), waiting_reason(cluster)) == (["on"], "Mounted")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("restarts", [False, True])
+def test_nas_goes_after_a_node_whose_pool_sheds_later(cluster, restarts):
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.apply_group("workers", wakeOnDemand=ON_DEMAND, ups=UPS_SPEC | {"shedAfter": "8m"})
+    add_worker(cluster, group="workers", stop_seconds=60)
+    create_pending_pod(cluster.client, "job", **MOUNT, **ON_WORKER)
+    cluster.run(120)
+    cluster.ups.report(BATTERY)
+    cluster.until("drained", lambda: cluster.get(Pod, "job") is None, within=540)
+    if restarts:
+        cluster.restart()
+    cluster.until("off", lambda: "off" in cluster.commands(), within=200)
+    assert cluster.power("w") == "off"
+
+
+@pytest.mark.slow
+def test_volume_can_name_the_host_of_the_readiness_probe(cluster):
+    readiness = {"tcpSocket": {"host": "storage.lan", "port": 2049}}
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"probe": {"readiness": readiness}}}))
+    wake(cluster, {"volumes": [{"name": "data", "nfs": {"server": "storage.lan", "path": "/"}}]})

@@ -19,6 +19,8 @@ pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
 TARGET = {"host": "m.lan", "port": 22}
 WITH_READINESS = {"probe": {"tcpSocket": TARGET, "readiness": {"httpGet": TARGET}}}
+PLUG = {"kind": "tasmota", "address": "http://plug.lan", "idleBelowWatts": 5}
+WITH_PLUG = {"startupPodSpec": None, "power": {"startup": {"plug": PLUG}}}
 NO_CHECK = {"activityCheck": None}
 NO_SHUTDOWN = {"activityCheck": None, "shutdownPodSpec": None}
 
@@ -241,24 +243,36 @@ def test_magic_packets_end_when_the_probe_succeeds():
         assert not cluster.condition(cluster.refetch(claim), "JobLost")
 
 
+def keeps_relay_on(cluster):
+    claim = cluster.create_claim()
+    cluster.until("booting", lambda: cluster.phase(claim) == "booting")
+    job = cluster.raw("batch", "jobs", cluster.refetch(claim).status.job_name)
+    cluster.run(100)
+    cluster.delete_claim(claim)
+    cluster.run(400)
+    return power_request_of(job["spec"]["template"]).keep_relay_on
+
+
 def test_relay_is_cycled_only_after_the_operators_own_shutdown(cluster):
-    plug = {"kind": "tasmota", "address": "http://plug.lan", "idleBelowWatts": 5}
-    cluster.add_standalone_machine(slot={"startupPodSpec": None, "power": {"startup": {"plug": plug}}})
+    cluster.add_standalone_machine(slot=WITH_PLUG)
     cluster.set_power_script("on", "m")
-
-    def keeps_relay_on():
-        claim = cluster.create_claim()
-        cluster.until("booting", lambda: cluster.phase(claim) == "booting")
-        job = cluster.raw("batch", "jobs", cluster.refetch(claim).status.job_name)
-        cluster.run(100)
-        cluster.delete_claim(claim)
-        cluster.run(400)
-        return power_request_of(job["spec"]["template"]).keep_relay_on
-
-    assert keeps_relay_on()
+    assert keeps_relay_on(cluster)
     cluster.prober.silent.add("m")
-    assert not keeps_relay_on()
-    assert keeps_relay_on()
+    assert not keeps_relay_on(cluster)
+    assert keeps_relay_on(cluster)
+
+
+@pytest.mark.parametrize("first_attempt", ["expires", "fails"])
+def test_relay_is_still_cycled_after_an_attempt_that_started_nothing(cluster, first_attempt):
+    cluster.add_standalone_machine(slot=WITH_PLUG)
+    cluster.set_power_script("on", "m")
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    wait_for_status(cluster, "Off")
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    claim_for(cluster, 0.5) if first_attempt == "expires" else cluster.create_claim()
+    cluster.run(600)
+    cluster.set_power_script("on", "m")
+    assert not keeps_relay_on(cluster)
 
 
 def test_address_of_a_node_blocks_power_off(cluster):
