@@ -104,7 +104,8 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
     is_restart = was_shutting_down and claim is not None and claim.phase is ClaimPhase.BOOTING
     # A machine that is powered on manually is in the phase draining until it has a claim.
     came_on_unclaimed = status.phase is SlotPhase.DRAINING and status.previous_phase is SlotPhase.OFF
-    was_off = status.phase in _PHASES_BEFORE_BOOT or returned_while_off or came_on_unclaimed
+    starts_first_boot = status.phase is None and claim is not None and claim.phase is ClaimPhase.BOOTING
+    was_off = status.phase in _PHASES_BEFORE_BOOT or starts_first_boot or returned_while_off or came_on_unclaimed
     if phase in _PHASES_AFTER_BOOT and (was_off or is_restart):
         activations.append(at)
         fields["activationsTotal"] = status.activations_total + 1

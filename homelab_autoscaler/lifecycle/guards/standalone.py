@@ -7,12 +7,15 @@ from homelab_api.v2alpha1 import ClaimPhase, SlotCondition, WakeOnDemand
 from homelab_autoscaler.lifecycle import events, missing_kubelet
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.standalone import LEFT_ON, is_power_off_ordered, why_left_on
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.machine_addresses import find_node_at_address
 
 
 def unprobed(inputs: GuardInput) -> Blocked | None:
-    """Wait for a current result of the machine's probe. The stored one may be from before a restart."""
-    if not inputs.snapshot.awaits_probe:
+    """Wait for a current result of the probe of the machine or its host. The stored one may predate a restart."""
+    snapshot = inputs.snapshot
+    hosts = map(snapshot.related, snapshot.slot.spec.depends_on) if inputs.operation is Operation.START_NODE else ()
+    if not any(machine and machine.awaits_probe for machine in (snapshot, *hosts)):
         return None
     until = inputs.after(inputs.settings.requeue_delay)
     return Blocked.without_condition("Unprobed", "the machine has not been probed yet", Effect.PAUSE, until)

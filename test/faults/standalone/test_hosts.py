@@ -1,5 +1,7 @@
 """A machine starts after its hosts, and a host is never powered off under a guest."""
 
+from concurrent.futures import Future
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -296,6 +298,19 @@ def test_stale_cache_starts_no_guest_on_a_released_host(cluster, kind):
         cluster.run(20)
     wait(cluster, lambda: cluster.power("host") == "off")
     assert cluster.commands() == []
+
+
+@pytest.mark.exhaustive
+def test_operator_restart_does_not_stop_the_startup_of_a_guest(cluster):
+    add_host(cluster)
+    add_guest(cluster)
+    cluster.set_power_script("on", "m", seconds=30)
+    claim = cluster.create_claim()
+    wait(cluster, cluster.commands)
+    cluster.assembly = replace(cluster.assembly, prober=lambda _: Future())
+    cluster.restart()
+    cluster.run(35)
+    assert [job.succeeded for job in cluster.jobs() if job.name == cluster.refetch(claim).status.job_name] == [True]
 
 
 def lose_power(cluster, *machines):

@@ -168,7 +168,9 @@ def test_bounds_and_counts_hold_after_any_series_of_writes(series):
     status, at, boots = SlotStatus(), NOON, 0
     for phase, seconds in series:
         at += timedelta(seconds=seconds)
-        boots += phase in (SlotPhase.BOOTING, SlotPhase.READY) and status.phase in (SlotPhase.OFF, SlotPhase.PENDING)
+        came_on_unclaimed = (status.previous_phase, status.phase) == (SlotPhase.OFF, SlotPhase.DRAINING)
+        was_off = came_on_unclaimed or status.phase in (SlotPhase.OFF, SlotPhase.PENDING)
+        boots += phase in (SlotPhase.BOOTING, SlotPhase.READY) and was_off
         status = patched(status, record_phase(status, phase, at, None, "", SETTINGS))
         assert len(status.recent_transitions) <= 32
         assert len(status.recent_activations) == status.activations_last24_h

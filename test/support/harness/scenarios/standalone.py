@@ -13,6 +13,7 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 from harness.scenarios.lifecycle import Scenario, shutdown, wait_until_off
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
+from homelab_api.v2alpha1.pod import MIN_JOB_TTL
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 
 if TYPE_CHECKING:
@@ -30,7 +31,7 @@ def standalone_claim_cycle(pool: VirtualPool, machine: str) -> None:
 def probe_fails_during_boot(pool: VirtualPool, machine: str) -> None:
     """The boot times out. The machine is powered off only after its probe has been repaired."""
     pool.prober.silent.add(machine)
-    claim = pool.create_claim(machine, Call.MANUAL, pool.now() + timedelta(hours=1))
+    claim = pool.create_claim(machine, Call.MANUAL, pool.now() + timedelta(minutes=10))
     pool.until("the timeout", lambda: pool.phase(claim) == "failed")
     _repair_probe(pool, machine)
 
@@ -92,6 +93,8 @@ def power_cut_with_other_guest(pool: VirtualPool, machine: str) -> None:
     pool.until("ready", lambda: pool.slot(machine).status.phase == "ready")
     pool.settle()
     pool.delete_claim(next(claim for claim in pool.claims() if claim.slot_name == machine))
+    _wait_until_host_is_off(pool, machine)
+    pool.settle(MIN_JOB_TTL)  # Otherwise the first shutdown Job would expire in only some runs.
 
 
 def _add_worker(pool: VirtualPool, _machine: str) -> None:
