@@ -85,7 +85,7 @@ class WriteRequest:
         return orjson.loads(self.body) if self.body else {}
 
 
-_CLAIM_SUFFIX = re.compile(r"(?<=lab-[mh])-[0-9a-f]{8}\b")
+_CLAIM_NAME = re.compile(r"(lab-[mh])-[0-9a-f]{8}\b")
 """The generated part of a claim's name."""
 _API_PREFIX = re.compile(r"^/apis?/(?:[a-z0-9.]+/)?v[0-9a-z]+/(?:namespaces/lab/)?")
 """The API group, version and namespace at the start of a path."""
@@ -94,17 +94,18 @@ _SIGNIFICANT_FIELDS = ("phase", "unschedulable", "suspend")
 
 @dataclass
 class NameNormalizer:
-    """Replaces generated names with stable ones, numbering claims in order of appearance."""
+    """Replaces generated names with stable ones, numbering each slot's claims in order of appearance."""
 
     namespace: str
     claims: dict[str, str] = field(default_factory=dict)
 
     def normalize(self, text: str) -> str:
         """Return the text with the namespace and claim names replaced."""
-        return _CLAIM_SUFFIX.sub(
-            lambda match: self.claims.setdefault(match.group(), f"-claim{len(self.claims) + 1}"),
-            text.replace(self.namespace, "lab"),
-        )
+        return _CLAIM_NAME.sub(self._number, text.replace(self.namespace, "lab"))
+
+    def _number(self, name: re.Match[str]) -> str:
+        count = sum(known.startswith(name[1]) for known in self.claims)
+        return self.claims.setdefault(name[0], f"{name[1]}-claim{count + 1}")
 
     def signature(self, method: str, path: str, body: bytes) -> str:
         """Describe a write in a way that is stable across runs: method, object, fields and significant values."""
