@@ -50,6 +50,7 @@ nav:
       - use-cases/ci-runners.md
       - use-cases/backup.md
       - use-cases/nas.md
+      - use-cases/hypervisor.md
       - use-cases/gaming-pc.md
       - use-cases/power-cut.md
   - Concepts:

@@ -135,6 +135,13 @@ class LimitedAdapter(HTTPAdapter):
         pool.conn_kw.update(socket_options=_SOCKET_OPTIONS, after_connect=self.after_connect)
         return pool
 
+    def close(self) -> None:
+        """Close the connections. urllib3 leaves that to the garbage collector."""
+        pools = self.poolmanager.pools
+        for key in pools.keys():  # noqa: SIM118 - the container cannot be iterated
+            pools[key].close()
+        super().close()
+
     def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> tuple[Any, Any]:
         """Use the TLS options of this adapter instead of those of the request."""
         host, _ = super().build_connection_pool_key_attributes(request, verify, cert)
