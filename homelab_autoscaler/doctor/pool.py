@@ -64,12 +64,12 @@ def check_objects(state: DoctorState) -> Iterator[Finding]:
     objects = (*state.groups, *state.slots, *state.claims, *state.reclaims, *(state.schedules or ()))
     problems = [
         check.failed(
-            sanitize_message(f"It cannot be read completely: {obj.unreadable_reason}."),
+            sanitize_message(f"It cannot be read completely: {reason}."),
             f"{obj.resource.kind.lower()}/{state.name_of(obj)}",
             fix=f"{UNREADABLE_FIX}. Run `kubectl edit {obj.resource.group_resource} {obj.name} -n {obj.namespace}`.",
         )
         for obj in objects
-        if obj.unreadable_reason
+        if (reason := obj.unreadable_reason or obj.spec.unsupported_reason)
     ]
     if objects:
         yield from problems or [check.passed(f"All {len(objects)} stored object(s) can be read.")]

@@ -7,6 +7,7 @@ from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition
 from homelab_autoscaler.runtime import MergePatch
 
 MISSING = "this required field is missing"
+NO_IDENTITY = "spec.kubernetesNodeName: a slot needs exactly one of kubernetesNodeName and probe"
 DAMAGE = {
     "claim without request": (NodeClaim, {"request": None}, f"spec.request: {MISSING}"),
     "claim without group": (NodeClaim, {"request": {"group": None}}, f"spec.request.group: {MISSING}"),
@@ -16,11 +17,11 @@ DAMAGE = {
     "claim with empty slot name": (NodeClaim, {"slotRef": {"name": ""}}, "spec.slotRef.name: this operator"),
     "claim without spec": (NodeClaim, None, f"spec.slotRef: {MISSING}"),
     "claim with text as spec": (NodeClaim, "on", 'spec: this operator version does not support "on"'),
-    "slot without node name": (Node, {"kubernetesNodeName": None}, f"spec.kubernetesNodeName: {MISSING}"),
+    "slot without node name": (Node, {"kubernetesNodeName": None}, NO_IDENTITY),
     "slot with number as node name": (Node, {"kubernetesNodeName": 7}, '"7"'),
     "slot with empty node name": (Node, {"kubernetesNodeName": ""}, "spec.kubernetesNodeName: this operator"),
     "slot without image": (Node, {"shutdownPodSpec": {"image": None}}, f"spec.shutdownPodSpec.image: {MISSING}"),
-    "slot without spec": (Node, None, f"spec.kubernetesNodeName: {MISSING}"),
+    "slot without spec": (Node, None, NO_IDENTITY),
     "schedule without schedule": (ScheduledMachine, {"schedule": None}, f"spec.schedule: {MISSING}"),
     "schedule with text as schedule": (ScheduledMachine, {"schedule": "daily"}, '"daily"'),
     "schedule with unknown mode": (ScheduledMachine, {"mode": "Sometimes"}, '"Sometimes"'),

@@ -6,14 +6,16 @@ Each scenario requests the machine, yields until the claim is ready, and then en
 from contextlib import contextmanager
 
 import pytest
+from virtual.activity import ACTIVITY_CHECK
 from virtual.autoscaler import VirtualAutoscaler
 from virtual.cluster import NAMESPACE
 from virtual.daemon_sets import DaemonSet
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Call, NodeClaim
+from homelab_api.v2alpha1 import Call, Node, NodeClaim
 from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.runtime import MergePatch
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions
 
 pytestmark = pytest.mark.faults
@@ -25,7 +27,8 @@ def create_pool(cluster, *, on=False, **spec):
 
 
 def ready_calls(cluster):
-    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine and claim.phase == "ready"]
+    claims = (claim for claim in cluster.claims() if claim.slot_name == "m")
+    return [claim.spec.request.call for claim in claims if claim.wants_machine and claim.phase == "ready"]
 
 
 def wait_until_off(cluster):
@@ -100,7 +103,18 @@ def rollout(cluster):
     assert agent.is_rolled_out()
 
 
+@contextmanager
+def dependency(cluster):
+    create_pool(cluster)
+    cluster.add_machine("guest", slot={"dependsOn": ["m"]}, boot_seconds=5)
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"activityCheck": ACTIVITY_CHECK}}))
+    claim = cluster.create_claim("guest")
+    yield
+    cluster.delete_claim(claim)
+
+
 SCENARIOS = {
+    Call.DEPENDENCY: (dependency, ["on", "off"]),
     Call.MANUAL: (manual, ["on", "off"]),
     Call.ADOPT: (adoption, ["off"]),
     Call.MANUAL_POWER_ON: (power_button, ["on", "off"]),

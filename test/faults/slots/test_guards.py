@@ -8,12 +8,14 @@ guard must block that operation, and asserts that it does.
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
+from functools import partial
 
 import pytest
 from upstream.homelab_state import hold_lease
 from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
+from virtual.pending_pods import create_pending_pod
 from virtual.queries import job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
@@ -25,9 +27,10 @@ from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.lifecycle.guards import common as common_guards
+from homelab_autoscaler.lifecycle.guards import hosts, mounts, table
 from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
+from homelab_autoscaler.lifecycle.guards import standalone as standalone_guards
 from homelab_autoscaler.lifecycle.guards import startup as startup_guards
-from homelab_autoscaler.lifecycle.guards import table
 from homelab_autoscaler.lifecycle.guards.base import Blocked
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.result import ExitCode, PowerResult
@@ -556,7 +559,89 @@ def check_unreachable_after_use(cluster, operation):
     assert (cluster.claims(), created_jobs(cluster, operation)) == ([], [])
 
 
+def prepare_standalone_operation(cluster, operation, **slot):
+    """Like `prepare_operation`, for a standalone machine."""
+    probe = {"tcpSocket": {"host": "m.lan", "port": 22}}
+    spec = {"kubernetesNodeName": None, "probe": probe, "activityCheck": ACTIVITY_CHECK, **slot}
+    return prepare_operation(cluster, operation, slot=spec, join_refused=True)
+
+
+def expect_no_job(cluster, operation, trigger):
+    trigger()
+    cluster.run(60)
+    assert not {name for name in unsuspended_jobs(cluster, operation) if name.startswith("m-")}
+
+
+def check_unprobed(cluster, operation):
+    """A Job stays suspended if the probe has just changed, until the new probe has a result."""
+
+    def change_port():
+        cluster.prober.hanging_ports.add(23)
+        cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"probe": {"tcpSocket": {"port": 23}}}}))
+
+    trigger = prepare_standalone_operation(cluster, operation, activityCheck=None)
+    if operation == "shutdown":
+        trigger = partial(cluster.annotate, cluster.slot(), KeepOff().to_annotation())
+    expect_uncached_check_to_block(cluster, operation, trigger, change_port)
+
+
+def check_left_on(cluster, operation):
+    """A standalone machine without an activity check is not powered off."""
+    expect_no_job(cluster, operation, prepare_standalone_operation(cluster, operation, activityCheck=None))
+
+
+def check_came_up_unclaimed(cluster, operation):
+    """A standalone machine that a person has powered on is not powered off at once."""
+    prepare_standalone_operation(cluster, operation)()
+    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
+    cluster.run(120)
+    cluster.press_power_button()
+    cluster.run(150)
+    assert cluster.power() == "up"
+
+
+def check_address_of_node(cluster, operation):
+    """A standalone machine is not powered off once a Node reports its address."""
+    cluster.prober.addresses["m"] = "192.0.2.7"
+    trigger = prepare_standalone_operation(cluster, operation)
+    node = cluster.client.create_json(CoreNode, {"metadata": {"name": "late"}}, None)
+    cluster.client.patch_status(node, {"addresses": [{"type": "InternalIP", "address": "192.0.2.7"}]})
+    expect_no_job(cluster, operation, trigger)
+
+
+def check_mounted(cluster, operation):
+    """A standalone machine is not powered off while a pod mounts its share."""
+    trigger = prepare_standalone_operation(cluster, operation)
+    cluster.add_machine("base", create_slot=False, boot_seconds=1)
+    cluster.press_power_button("base")
+    volumes = [{"name": "data", "nfs": {"server": "m.lan", "path": "/data"}}]
+    create_pending_pod(cluster.client, "backup", nodeName="node-base", volumes=volumes)
+    cluster.run(5)
+    expect_no_job(cluster, operation, trigger)
+
+
+def check_host_not_ready(cluster, operation):
+    """A machine is not started while its host is booting."""
+    cluster.add_machine("host", boot_seconds=200)
+    expect_no_job(cluster, operation, prepare_operation(cluster, operation, slot={"dependsOn": ["host"]}))
+
+
+def check_dependent_running(cluster, operation):
+    """A host is not powered off under a guest, even if a user orders it."""
+    prepare_standalone_operation(cluster, operation)
+    cluster.add_machine("guest", slot={"dependsOn": ["m"]}, **FAST)
+    cluster.claim_and_wait_until_ready("guest")
+    expect_no_job(cluster, operation, lambda: cluster.annotate(cluster.slot(), KeepOff().to_annotation()))
+
+
 SCENARIOS = {
+    standalone_guards.unprobed: check_unprobed,
+    standalone_guards.left_on: check_left_on,
+    standalone_guards.came_up_unclaimed: check_came_up_unclaimed,
+    standalone_guards.address_of_node: check_address_of_node,
+    mounts.mounted: check_mounted,
+    hosts.host_not_ready: check_host_not_ready,
+    hosts.dependent_running: check_dependent_running,
     shutdown_guards.in_use: check_in_use,
     shutdown_guards.activity_unchecked: check_activity_unchecked,
     shutdown_guards.unreachable_after_use: check_unreachable_after_use,

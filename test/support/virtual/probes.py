@@ -12,6 +12,7 @@ class FakeProber:
     Attributes:
         silent: The machines whose probes fail even while they are up.
         not_ready: The machines whose readiness probe fails.
+        hanging_ports: The ports whose probes never end.
         addresses: The IP address of each machine that has one. It can be probed too.
         attempts: The machine of each attempt so far.
         results: The time and the state of each result, by machine.
@@ -19,11 +20,13 @@ class FakeProber:
 
     def __init__(self, room, now):
         self._room, self._now = room, now
-        self.results = defaultdict(list)
+        self.results, self.hanging_ports = defaultdict(list), set()
         self.silent, self.not_ready, self.addresses, self.attempts = set(), set(), {}, []
 
     def __call__(self, probe):
         attempt = Future()
+        if probe.target.port in self.hanging_ports:
+            return attempt
         attempt.set_result(self._result(probe))
         self.results[self.attempts[-1]].append((self._now(), attempt.result().state))
         return attempt

@@ -59,6 +59,7 @@ READABLE_STATUS_FIELDS = {
     "manager_outages": "time without an operator counts as unknown energy use",
     "meters": "a power Job is told which meters have worked before; it never selects an operation",
     "model_copy": "not a field: the UPS controller builds the status that it writes",
+    "probe": "the observation of a standalone machine; a guard waits until this process has confirmed it",
     "ups": "the state of a power cut and its timers must survive a restart",
     "observed_generation": "shows whether the spec has changed",
     "spot_schedule": "the last known answer of a schedule provider must survive a restart",
@@ -118,6 +119,7 @@ READABLE_CONDITIONS = {
     "NO_DEADLINE": "records that the operator removed the deadline and has to set a new one",
     "POWER_UNKNOWN": "used in messages only",
     "SCHEDULED": "an open window stays open until a newly referenced schedule provider answers",
+    "WAITING": "keeps a claim source from choosing a slot whose host is unavailable; no guard reads it",
 }
 
 SINGLE_WRITER_FIELDS = (
