@@ -23,7 +23,15 @@ pytestmark = pytest.mark.faults
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("example", "seed"),
-    [("gaming-pc", 97), ("gaming-pc", 132), ("ollama", 178), ("ci-runners", 201), ("gaming-pc", 262)],
+    [
+        ("gaming-pc", 97),
+        ("gaming-pc", 132),
+        ("ollama", 178),
+        ("ci-runners", 201),
+        ("gaming-pc", 262),
+        ("nas", 92),
+        ("hypervisor", 139),
+    ],
 )
 def test_household_keeps_every_rule(example, seed):
     result = run_household(seed, [example])
