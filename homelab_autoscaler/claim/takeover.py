@@ -178,13 +178,15 @@ class Takeover:
 
     @property
     def needs_new_startup(self) -> bool:
-        """Whether a machine with an idle timeout has lost its heartbeat, and a successor's startup can do no harm."""
+        """Whether a machine has lost its heartbeat, its claim may be replaced, and a startup can do no harm."""
         claim = self.claim
-        if claim is None or not claim.wants_machine or not source_of(claim).released_when_idle:
+        if claim is None or not claim.wants_machine or heartbeat_lost_at(claim) is None:
             return False
-        is_lost = heartbeat_lost_at(claim) is not None
-        is_harmless = self.slot.spec.probe is not None or has_harmless_startup(self.slot)  # A probe requires that.
-        return is_lost and claim.condition(ClaimCondition.IDLE) is not None and is_harmless
+        source = source_of(claim)
+        has_idle_timeout = source.released_when_idle and claim.condition(ClaimCondition.IDLE) is not None
+        if self.slot.spec.probe is not None:  # Its startup is always harmless, and it may sleep by itself.
+            return has_idle_timeout or source.never_powers_on
+        return has_idle_timeout and has_harmless_startup(self.slot)
 
     @property
     def may_have_suspended_late(self) -> bool:

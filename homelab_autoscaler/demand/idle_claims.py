@@ -56,6 +56,7 @@ def is_down_while_idle(
     """
     if takeover.claim is None or not takeover.needs_new_startup or observe(takeover.slot, node).power is PowerState.ON:
         return False
+    is_empty = is_empty or takeover.slot.spec.probe is not None
     may_wake = is_empty or takeover.may_have_suspended_late or release_due_at(takeover.claim, group) is not None
     return may_wake and not (node and has_lasting_cordon(node))
 

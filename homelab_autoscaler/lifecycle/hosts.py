@@ -87,6 +87,8 @@ def _stays_unusable(host: SlotSnapshot, inputs: IntentInput) -> bool:
     claim = host.owning_claim
     if claim is None or not claim.wants_machine or host.is_usable or host.awaits_probe:
         return False
+    if host.takeover.needs_new_startup:
+        return False  # A dependent's claim replaces this one.
     waited = (host.now - (claim.metadata.creation_timestamp or host.now)).total_seconds()
     is_overdue = waited > inputs.settings.registration_timeout(host.slot.spec.startup_timeout)
     return claim.phase is ClaimPhase.READY or (is_overdue and bool(unusable_node_wait(host) or not may_power_on(claim)))

@@ -377,6 +377,33 @@ def test_failed_probe_of_host_powers_nothing_off(cluster, is_released):
 
 
 @pytest.mark.exhaustive
+def test_manual_power_on_of_host_outlasts_failed_probe_while_its_guest_runs(cluster):
+    cluster.apply_group("hosts", manualPowerOn={"keepFor": "2h"})
+    add_host(cluster)
+    add_guest(cluster)
+    cluster.run(10)
+    cluster.press_power_button("host")
+    cluster.run(180)
+    start_guest(cluster)
+    cluster.prober.silent.add("host")
+    cluster.run(180)
+    assert host_claim(cluster).spec.request.call is Call.MANUAL_POWER_ON
+
+
+@pytest.mark.exhaustive
+def test_idle_host_that_a_person_has_shut_down_is_woken_for_a_guest(cluster):
+    cluster.apply_group("hosts", wakeOnDemand=ON_DEMAND | {"idleTimeout": "1h"}, adoptRunningMachines=True)
+    add_host(cluster, on=True)
+    add_guest(cluster)
+    cluster.run(180)
+    assert host_claim(cluster).spec.request.call is Call.ADOPT
+    cluster.press_power_button("host")
+    cluster.run(90)
+    claim = cluster.create_claim(call=Call.MANUAL)
+    wait(cluster, lambda: cluster.phase(claim) == "ready", within=400)
+
+
+@pytest.mark.exhaustive
 @BOTH_KINDS
 def test_reclaimed_guest_keeps_host_on_until_it_is_off(cluster, kind):
     add_host(cluster, kind)

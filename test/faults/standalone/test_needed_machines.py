@@ -231,6 +231,27 @@ def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_again(cluster, de
     assert cluster.slot().status.last_claim.last_failure_at is None
 
 
+@pytest.mark.parametrize("requester", ["pod", "guest", "schedule"])
+@pytest.mark.matrix
+def test_machine_that_a_person_has_powered_on_and_off_is_woken_at_once(cluster, requester):
+    cluster.apply_group(wakeOnDemand=ON_DEMAND, manualPowerOn={"keepFor": "2h"})
+    cluster.add_machine("guest", slot={"dependsOn": ["m"]})
+    cluster.run(10)
+    cluster.press_power_button()
+    wait_for(cluster, "Ready")
+    assert claim_of(cluster).spec.request.call is Call.MANUAL_POWER_ON
+    cluster.press_power_button()
+    cluster.run(120)
+    requests = {
+        "pod": lambda: add_pod(cluster),
+        "guest": lambda: cluster.create_claim("guest"),
+        "schedule": lambda: cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]}),
+    }
+    requests[requester]()
+    cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=15)
+    wait_for(cluster, "Ready", within=30)
+
+
 @pytest.mark.exhaustive
 def test_network_outage_causes_no_power_off(cluster):
     wake(cluster, naming("m"))

@@ -50,6 +50,11 @@ class GuestJudge(_WakeJudge):
     def _must_wake(self) -> bool:
         return super()._must_wake() and not self._household.judges[self._computer.host.name].is_forbidden()
 
+    def _may_be_powering_off(self) -> bool:
+        # Proxmox may act on a command at any later time. Only another shutdown ends that, and it needs the host.
+        cannot_retry = self._cluster.seconds < self._disturbed_at + _BACKOFF_SECONDS
+        return super()._may_be_powering_off() or (self._computer.unproven_at is not None and cannot_retry)
+
 
 class StandaloneJudge(_WakeJudge):
     """Checks a machine that is not a node."""
