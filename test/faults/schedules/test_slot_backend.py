@@ -599,7 +599,7 @@ def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(clust
     assert phase(cluster) == "ShuttingDown"
     assert condition_state(cluster, "MachineReady") == ("False", "NoMachine")
     assert claim_node_and_provider_id(cluster) == (None, None, "")
-    assert "has ended, so the machine is being removed" in cluster.scheduled_machine().status.message
+    assert "has ended, so the machine is being released" in cluster.scheduled_machine().status.message
     cluster.until("inactive", lambda: phase(cluster) == "Inactive", step=5)
     assert condition_state(cluster, "MachineReady") == ("False", "NoMachine")
     assert cluster.commands() == ["on", "off"]

@@ -137,6 +137,12 @@ ENERGY_RECORD = {
     "counters": {"since": TIMESTAMP, "estimatedJoules": 1, "costMicros": 320, **ENERGY_COUNTERS},
 }
 
+PROBE = {
+    "tcpSocket": {"host": "nas.lan", "port": 22},
+    "timeoutSeconds": 3,
+    "readiness": {"httpGet": {"host": "nas.lan", "port": 443, "path": "/ready", "scheme": "HTTPS"}},
+    "aliases": ["192.0.2.7"],
+}
 FULL_OBJECTS = [
     Group(
         metadata=METADATA,
@@ -211,6 +217,7 @@ FULL_OBJECTS = [
         metadata=METADATA,
         spec=SlotSpec(
             kubernetes_node_name="node-1.lan",
+            depends_on=["host"],
             startup_pod_spec=POD,
             shutdown_pod_spec=POD,
             reclaim_pod_spec=POD,
@@ -261,6 +268,7 @@ FULL_OBJECTS = [
             meters={"verified": ["0123456789ab"], "resetAt": TIMESTAMP},
             activations_total=7,
             activations_last24_h=1,
+            probe={"state": "NotReady", "message": "HTTP status 503", "address": "192.0.2.7", "since": TIMESTAMP},
             health="healthy",
             last_startup_time=TIMESTAMP,
             last_shutdown_time=TIMESTAMP,
@@ -385,6 +393,7 @@ FULL_OBJECTS = [
         ),
     ),
     ScheduledMachine(metadata=METADATA, spec=ScheduledMachineSpec(schedule=REFERENCE, slot_ref=SlotRef(name="w1"))),
+    Node(metadata=METADATA, spec=SlotSpec(probe=PROBE, startup_pod_spec=POD)),
 ]
 IDS = [f"{type(entry).__name__}{number}" for number, entry in enumerate(FULL_OBJECTS)]
 LAST_EXAMPLE_FIELDS = {
@@ -412,9 +421,9 @@ def has_value(value, names):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("full", FULL_OBJECTS[:-1], ids=IDS[:-1])
+@pytest.mark.parametrize("full", FULL_OBJECTS[:-2], ids=IDS[:-2])
 def test_example_sets_every_schema_field(full):
-    """Every field has a value, so the round trip below covers it. The last example only adds a few fields."""
+    """Every field has a value, so the round trip below covers it. The last two examples only add a few fields."""
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == full.resource.kind)
     schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     body = full.to_json()
@@ -422,6 +431,8 @@ def test_example_sets_every_schema_field(full):
         for path in field_paths(schema["properties"][part], f".{part}"):
             if path.startswith((".spec.power", ".spec.activityCheck")):
                 continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
+            if path.startswith(".spec.probe"):
+                continue  # A probe excludes a node name, so the last example has it.
             assert path in LAST_EXAMPLE_FIELDS or has_value(body, path.strip(".").split(".")), path
 
 

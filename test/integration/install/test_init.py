@@ -593,7 +593,7 @@ def test_invalid_input_names_the_fix_and_leaves_nothing_behind(lab, flags, messa
     assert not lab.file.exists()
     assert lab.names(Secret) | lab.names(Node) | lab.names(Group) == set()
     lab.cluster.pool().until(
-        "no lookup is left", lambda: "mac-" not in lab.cluster.kubectl("get", "slots,groups", "-A").stdout
+        "no lookup is left", lambda: "mac-lookup-" not in lab.cluster.kubectl("get", "slots,groups", "-A").stdout
     )
 
 

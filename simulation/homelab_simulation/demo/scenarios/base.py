@@ -240,6 +240,7 @@ class Scenario(ABC):
                 f"--webhook-address={webhook_address}",
                 "--webhook-host=127.0.0.1",
                 "--wake-on-lan",  # The pools in examples/ use it.
+                "--allowed-probe=192.0.2.0/24",  # Their addresses, which are reserved for documentation.
                 f"--web-address={web_address}",
                 f"--metrics-address={self._options.metrics_address}",
                 f"--time-factor={self._options.time_factor:g}",
