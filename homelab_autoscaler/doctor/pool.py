@@ -9,7 +9,7 @@ from homelab_api import names
 from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason
 from homelab_api.partial import UNREADABLE_FIX
-from homelab_api.v2alpha1 import PowerState, SlotCondition
+from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE
 from homelab_autoscaler.phase import observed_power
@@ -69,7 +69,7 @@ def check_objects(state: DoctorState) -> Iterator[Finding]:
             fix=f"{UNREADABLE_FIX}. Run `kubectl edit {obj.resource.group_resource} {obj.name} -n {obj.namespace}`.",
         )
         for obj in objects
-        if (reason := obj.unreadable_reason or obj.spec.unsupported_reason)
+        if (reason := obj.unreadable_reason or (obj.spec.unsupported_reason if isinstance(obj, Node) else ""))
     ]
     if objects:
         yield from problems or [check.passed(f"All {len(objects)} stored object(s) can be read.")]
