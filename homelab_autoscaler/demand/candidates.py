@@ -25,7 +25,7 @@ from homelab_autoscaler.claim.sources import may_power_on
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.idle_claims import is_down_while_idle
+from homelab_autoscaler.demand.idle_claims import should_wake_claimed_machine
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
@@ -108,7 +108,7 @@ class Candidates:
             assert inputs.group is not None  # The slot was found through its Group.
             is_running = is_running or is_ready_for_handover(inputs) or self._is_returned(inputs)
             is_empty = all(pod.state.phase == "Pending" for pod in self.workloads_on(slot))
-            needs_new_startup = is_down_while_idle(
+            needs_new_startup = should_wake_claimed_machine(
                 Takeover(slot, inputs.claims), inputs.group, inputs.node, is_empty=is_empty
             )
             ignored = IGNORED_IN_HANDOVER if is_running or needs_new_startup else frozenset()

@@ -45,7 +45,7 @@ def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
     return stored.last_transition_time + idle_timeout(group)
 
 
-def is_down_while_idle(
+def should_wake_claimed_machine(
     takeover: Takeover, group: Group | None, node: CoreNode | None, *, is_empty: bool = False
 ) -> bool:
     """Return whether a request should wake a machine that still has its claim, as after a user's own shutdown.
@@ -56,8 +56,8 @@ def is_down_while_idle(
     """
     if takeover.claim is None or not takeover.needs_new_startup or observe(takeover.slot, node).power is PowerState.ON:
         return False
-    is_empty = is_empty or takeover.slot.spec.probe is not None
-    may_wake = is_empty or takeover.may_have_suspended_late or release_due_at(takeover.claim, group) is not None
+    has_no_pods = is_empty or takeover.slot.spec.probe is not None
+    may_wake = has_no_pods or takeover.may_have_suspended_late or release_due_at(takeover.claim, group) is not None
     return may_wake and not (node and has_lasting_cordon(node))
 
 

@@ -16,7 +16,7 @@ from homelab_autoscaler.claim.deadlines import is_expired
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.demand.idle_claims import is_down_while_idle
+from homelab_autoscaler.demand.idle_claims import should_wake_claimed_machine
 from homelab_autoscaler.lifecycle import handover
 from homelab_autoscaler.lifecycle.hosts import dependency_intent
 from homelab_autoscaler.lifecycle.intent import IntentInput
@@ -102,7 +102,8 @@ def claim_if_requested(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
 
 def replace_current_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Replace a claim that has not ended: for an open window, for a dependent, or after a late suspend."""
-    is_due = _yields(IntentInput(snapshot, deps.settings, deps.operator)) or _request_after_late_suspend(snapshot)
+    inputs = IntentInput(snapshot, deps.settings, deps.operator)
+    is_due = _should_replace_claim(inputs) or _request_after_late_suspend(snapshot)
     return stop_and_requeue(deps, snapshot) if is_due and hand_over(deps, snapshot) else CONTINUE
 
 
@@ -117,11 +118,11 @@ def _request_after_late_suspend(snapshot: SlotSnapshot) -> ClaimRequest | None:
     return replace(request_for(snapshot, record), handover_from=claim.uid)
 
 
-def _yields(inputs: IntentInput) -> bool:
+def _should_replace_claim(inputs: IntentInput) -> bool:
     """Return whether the current claim gives way to a schedule, or to a dependent that needs the machine to boot."""
     snapshot, claim, schedules = inputs.snapshot, inputs.snapshot.owning_claim, inputs.operator.schedules
     is_background = claim is not None and claim.wants_machine and source_of(claim).is_background
-    is_down = is_down_while_idle(snapshot.takeover, snapshot.group, snapshot.node) and snapshot.power_cut is None
+    is_down = not snapshot.power_cut and should_wake_claimed_machine(snapshot.takeover, snapshot.group, snapshot.node)
     if is_down and not any(entry.is_running for entry in snapshot.dependents) and dependency_intent(inputs).request:
         return True
     return (is_background or is_down) and schedules is not None and schedules.due_request(snapshot) is not None
@@ -147,7 +148,7 @@ def due_request(inputs: IntentInput) -> ClaimRequest | None:
     """Return the successor that is to be created now, or None. This writes nothing."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     is_current = claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now)
-    if is_current and not _yields(inputs):
+    if is_current and not _should_replace_claim(inputs):
         return _request_after_late_suspend(snapshot)  # Usually None: the claim was extended, or is the successor.
     request = handover.find_successor_request(inputs)
     due_at = handover.successor_due_at(snapshot, request, inputs.settings) if request else None
