@@ -12,6 +12,7 @@ from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.usage import BlockingPod, is_workload
 from homelab_autoscaler.energy.accounting import power_unknown_since
+from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.machine_addresses import hosts_of
 from homelab_autoscaler.slot.pending_shutdown import find_orphaned_shutdown
@@ -19,6 +20,7 @@ from homelab_autoscaler.slot.pending_shutdown import find_orphaned_shutdown
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
+    from homelab_api.core import CoreNode
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.trigger import Trigger
 
@@ -60,6 +62,10 @@ def named_slots(pod: PodSummary) -> list[str]:
 def may_need_machine(pod: PodSummary) -> bool:
     """Return whether the pod has the annotation, or a volume that may be a share."""
     return bool(pod.state.servers or pod.state.pvc_names) or names.ANNOTATION_NEEDS_MACHINES in pod.metadata.annotations
+
+
+def _is_out_of_service(node: CoreNode) -> bool:
+    return any(taint.key == _OUT_OF_SERVICE for taint in node.spec.taints)
 
 
 class MachineNeeds:
@@ -104,19 +110,21 @@ class MachineNeeds:
     def is_current(self, need: MachineNeed) -> bool:
         """Return whether the pod may be running, or is about to run."""
         pod = need.pod
-        if pod.ended or pod.state.node_name:
-            return not pod.ended and not self.is_confirmed_off(pod.state.node_name)
+        if pod.ended:
+            return False
+        if pod.state.node_name:
+            return not self.appears_off(pod.state.node_name) or self._may_outlast_kubelet(need)
         if pod.deleting or pod.state.is_gated:
             return False
         # The pod is not scheduled before its volume exists, and the CSI driver needs the server to create it.
         return bool(self._view.storage.provisioning_servers(pod) & hosts_of(need.slot)) or self._awaits_boot(pod)
 
-    def is_confirmed_off(self, node_name: str) -> bool:
-        """Return whether the node's machine is off. A Node that is missing or not Ready does not prove that."""
+    def appears_off(self, node_name: str) -> bool:
+        """Return whether the node has no heartbeat, and its slot or a user regards its machine as off."""
         view, node = self._view, self._view.node_named(node_name)
         if node is not None and not node.status_unknown:
             return False
-        if node is not None and any(taint.key == _OUT_OF_SERVICE for taint in node.spec.taints):
+        if node is not None and _is_out_of_service(node):
             return True
         slots = view.slots_for_node(node_name)
         is_claimed = any(claim.holds_machine for slot in slots for claim in view.claims_of(slot))
@@ -135,11 +143,18 @@ class MachineNeeds:
         """Return the pods that keep the machine on now, oldest first."""
         return [self._describe(need) for need in self.of_slot(slot) if need.keeps_on and self.is_current(need)]
 
+    def _may_outlast_kubelet(self, need: MachineNeed) -> bool:
+        """Return whether a mount may still exist without a heartbeat. Containers keep running when a kubelet hangs."""
+        node = self._view.node_named(need.pod.state.node_name)
+        if node is None or is_suspended(node) or _is_out_of_service(node):
+            return False
+        return need.is_from_volume and need.pod.state.has_kubelet_status
+
     def _describe(self, need: MachineNeed) -> BlockingPod:
         reason = "uses a share of the machine" if need.is_from_volume else "names the machine in needs-machines"
         fix = "wait until it ends" if need.pod.is_task else "stop the pod while it is unused"
         if (node := self._view.node_named(need.pod.state.node_name)) and node.status_unknown:
-            fix = f"if its node {node.name} is off and stays off, taint it with {_OUT_OF_SERVICE}:NoExecute"
+            fix = f"restart its node {node.name}. If that stays off, taint it with {_OUT_OF_SERVICE}:NoExecute"
         return BlockingPod(need.pod, reason, fix)
 
     @cached_property
@@ -166,6 +181,8 @@ class MachineNeeds:
             return f"pool {slot.group} has no spec.wakeOnDemand"
         if node_name and not is_workload(pod):  # The pods of a DaemonSet would keep each other's nodes on.
             return "a DaemonSet pod or static pod cannot request a node"
+        if pod.state.node_name and self.appears_off(pod.state.node_name):
+            return f"its node {pod.state.node_name} has no heartbeat"
         if pod.deleting and node_name and node_name == pod.state.node_name:
             return "the pod is leaving that machine"
         return "the pod matches wakeOnDemand.ignorePods" if is_ignored(pod, group) else ""

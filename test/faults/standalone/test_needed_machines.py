@@ -5,13 +5,14 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.daemon_sets import DaemonSet
 from virtual.dry_run import restart_and_read_dry_run
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api import names
-from homelab_api.core import Pod
+from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.claims import release
@@ -441,3 +442,96 @@ def test_volume_can_name_the_host_of_the_readiness_probe(cluster):
     readiness = {"tcpSocket": {"host": "storage.lan", "port": 2049}}
     cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"probe": {"readiness": readiness}}}))
     wake(cluster, {"volumes": [{"name": "data", "nfs": {"server": "storage.lan", "path": "/"}}]})
+
+
+def start_pod_on_worker(cluster, need=MOUNT, **pool):
+    cluster.apply_group("workers", **pool)
+    cluster.add_machine("w", group="workers", boot_seconds=5)
+    claim = cluster.claim_and_wait_until_ready("w", call=Call.INCREASE_SIZE)
+    add_pod(cluster, need, node="node-w")
+    wait_for(cluster, "Ready")
+    return claim
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("claim_end", ["failed", "deleted"])
+def test_mount_counts_after_the_claim_of_a_hung_node_has_ended(cluster, claim_end):
+    claim = start_pod_on_worker(cluster)
+    cluster.set_power_script("off", "w", commands_sent=0, code=1)
+    cluster.set_behaviour("w", kubelet_hung=True)
+    if claim_end == "deleted":
+        cluster.run(60)
+        cluster.delete_claim(claim, "Unclaimed")
+    cluster.run(850)
+    cluster.restart()
+    cluster.run(200)
+    assert (cluster.power("w"), claim_of(cluster, "w"), cluster.commands()) == ("up", None, ["on"])
+    assert "restart its node node-w" in claim_of(cluster).condition("Idle").message
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("fix", ["taint", "restart"])
+def test_user_can_end_the_mount_of_a_node_that_lost_power(cluster, fix):
+    start_pod_on_worker(cluster)
+    cluster.simulated_machine("w").cut_power()
+    cluster.run(1100)
+    cluster.client.delete(Pod, "p", NAMESPACE)
+    cluster.run(200)
+    assert cluster.commands() == ["on"]
+    if fix == "taint":
+        taint = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
+        cluster.client.patch(CoreNode, "node-w", None, MergePatch({"spec": {"taints": [taint]}}))
+    else:
+        cluster.create_claim("w")
+    wait_for(cluster, "Off")
+
+
+@pytest.mark.exhaustive
+def test_mount_of_a_node_that_lost_power_wakes_nothing(cluster):
+    start_pod_on_worker(cluster)
+    cluster.simulated_machine("w").cut_power()
+    cluster.run(1100)
+    release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+    cluster.run(600)
+    assert cluster.commands() == ["on", "off"]
+    assert "its node node-w has no heartbeat" in pod_events(cluster)[-1]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("pod", ["has only the annotation", "never started"])
+def test_pod_without_a_mount_does_not_count_on_a_node_that_lost_power(cluster, pod):
+    start_pod_on_worker(cluster, naming("m"))
+    cluster.simulated_machine("w").cut_power()
+    if pod == "never started":
+        add_pod(cluster, name="late", node="node-w")
+    wait_for(cluster, "Off", within=1200)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
+def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_its_node(cluster, node_objects):
+    claim = start_pod_on_worker(cluster, nodeObjects=node_objects)
+    agent = DaemonSet(cluster, **MOUNT, **ON_WORKER)
+    cluster.run(5)
+    cluster.delete_claim(claim, "Unclaimed")
+    wait_for(cluster, "Off", within=600)
+    assert cluster.power("w") == "off"
+    assert node_objects == "Delete" or agent.pods()["node-w"]["status"]["phase"] == "Running"
+
+
+@pytest.mark.exhaustive
+def test_keep_for_still_holds_after_a_pod_has_replaced_the_claim(cluster):
+    cluster.apply_group(wakeOnDemand=ON_DEMAND, manualPowerOn={"keepFor": "30m"})
+    cluster.run(10)
+    cluster.press_power_button()
+    wait_for(cluster, "Ready")
+    add_pod(cluster)
+    cluster.prober.silent.add("m")
+    cluster.run(90)
+    assert claim_of(cluster).spec.request.call is Call.WAKE_ON_DEMAND
+    cluster.prober.silent.clear()
+    cluster.run(60)
+    delete_pod(cluster)
+    cluster.run(1600)
+    assert "off" not in cluster.commands()
+    wait_for(cluster, "Off")

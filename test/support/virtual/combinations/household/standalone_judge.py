@@ -122,7 +122,12 @@ class StandaloneJudge(_WakeJudge):
     def _mounts(self) -> dict[str, Computer | None]:
         """Return the node of each pod that has mounted the share."""
         pods = (pod for pod in self._pods.values() if any("nfs" in each for each in pod["spec"].get("volumes", ())))
-        return {objects.name(pod): self._node_of(pod) for pod in pods if self._is_request(pod)}
+        return {objects.name(pod): self._node_of(pod) for pod in pods if self._is_request(pod) or self._is_running(pod)}
+
+    def _is_running(self, pod: JsonObject) -> bool:
+        """Return whether the pod has started on a node that is up, even if the node has lost its network."""
+        node = self._node_of(pod)
+        return node is not None and node.is_up and pod["status"].get("phase") == "Running"
 
     def _node_of(self, pod: JsonObject) -> Computer | None:
         """Return the pod's machine, or None if that has no slot."""
