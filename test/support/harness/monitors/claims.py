@@ -19,9 +19,10 @@ from harness.monitors.base import (
     requests_machine,
 )
 from harness.monitors.ground_truth import node_of, node_ready
-from harness.monitors.power import MANUAL_SENDER, is_abandoned
+from harness.monitors.power import is_abandoned
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

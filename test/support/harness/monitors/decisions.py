@@ -26,9 +26,9 @@ from harness.monitors.ground_truth import (
     node_ready,
     ups_state,
 )
-from harness.monitors.power import MANUAL_SENDER
 from harness.record import ObjectChange, PowerCommand
 from homelab_api import names
+from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

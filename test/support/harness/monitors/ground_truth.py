@@ -24,12 +24,12 @@ from harness.monitors.base import (
     reclaims,
     requests_machine,
 )
-from harness.monitors.power import MANUAL_SENDER
 from harness.monitors.schedules import WindowTracker, deleted_by_operator
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -20,8 +20,10 @@ from harness.monitors.base import (
     requests_machine,
     unsuspended_job,
 )
+from harness.monitors.ground_truth import is_shed
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
+from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -29,8 +31,6 @@ if TYPE_CHECKING:
 
     from harness.monitors.base import ReplayState
     from harness.record import RecordEntry
-
-MANUAL_SENDER = "hand"
 
 
 class NoPowerOffWhileClaimed(Monitor):
@@ -106,7 +106,7 @@ class OneOperationAtATime(Monitor):
 class BoundedCommands(Monitor):
     """Limits hold for startup attempts, machines on per pool, power-ons per claim and shutdowns per hour.
 
-    Once the hourly shutdown limit is reached, the next shutdown must wait for the flapping pause.
+    Once the hourly shutdown limit is reached, the next shutdown must wait for the flapping pause or for a power cut.
     """
 
     guarantee = "S6"
@@ -133,7 +133,7 @@ class BoundedCommands(Monitor):
             recent = [at for name, at in shutdowns.items() if at > entry.at - window and not sent_nothing(name, state)]
             shutdowns[job["metadata"]["name"]] = entry.at
             in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.flapping_pause)
-            if len(recent) >= settings.flapping_limit and in_pause:
+            if len(recent) >= settings.flapping_limit and in_pause and not is_shed(job_slot(job), state):
                 yield f"slot {job_slot(job)} was asked to stop {len(recent) + 1} times within {window}"
         if isinstance(entry, PowerCommand) and entry.command == "on" and entry.sender != MANUAL_SENDER:
             power_ons = sum(command.command == "on" and command.sender != MANUAL_SENDER for command in state.commands)

@@ -6,9 +6,9 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import Monitor, job_slot, job_type, unsuspended_job
-from harness.monitors.power import MANUAL_SENDER
 from harness.record import PowerCommand
 from homelab_api import names
+from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
