@@ -6,7 +6,7 @@ import pytest
 from virtual.pending_pods import create_pending_pod
 
 from homelab_api import names
-from homelab_api.core import PersistentVolume, PersistentVolumeClaim, Pod
+from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim, Pod
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.keep_offs import keep_off
@@ -21,7 +21,9 @@ def test_volumes_wake_a_machine_and_block_its_power_off(cluster, pool):
     cluster.start_operator(f"--allowed-probe={HOST}")
     client, tenant = cluster.client, cluster.tenant("share-tenant").name
     client.create_json(Group, {"metadata": {"name": "shares"}, "spec": {"wakeOnDemand": {}}}, pool.namespace)
-    cluster.machine_without_slot("share-client")
+    worker = cluster.add_machine(pool, "share-client", slot={"shutdown": "fails"})
+    claim, node = pool.create_claim(worker), f"node-{worker}"
+    pool.until("the worker is ready", lambda: pool.phase(claim) == "ready")
     access, size = {"accessModes": ["ReadWriteMany"]}, {"storage": "1Gi"}
     smb = {"driver": "smb.csi.k8s.io", "volumeHandle": "media", "volumeAttributes": {"source": "//nas.lan/media"}}
     metadata = {"metadata": {"name": "media"}}
@@ -39,10 +41,16 @@ def test_volumes_wake_a_machine_and_block_its_power_off(cluster, pool):
         nas = cluster.add_machine(pool, "nas", slot={"kubernetesNodeName": None, "probe": probe}, join_refused=True)
         client.patch(Node, nas, pool.namespace, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: "shares"}}}))
         for name, volume in volumes.items():
-            create_pending_pod(client, name, tenant, nodeName="share-client", volumes=[{"name": "data", **volume}])
+            create_pending_pod(client, name, tenant, nodeName=node, volumes=[{"name": "data", **volume}])
         pool.until("the machine is woken", lambda: cluster.commands(nas) == ["on"])
         service.listen(1024)
         pool.until("the machine is ready", lambda: pool.slot(nas).status.display_status == "Ready")
+
+        # The worker's kubelet hangs and its shutdown fails, so the pods keep running after its claim has ended.
+        cluster.set_behaviour(worker, kubelet_hung=True)
+        pool.until("the heartbeat is missing", lambda: pool.node(node).status_unknown)
+        pool.delete_claim(claim)
+        pool.until("the claim is gone", lambda: all(other.slot_name != worker for other in pool.claims()))
 
         keep_off(Actor(client, pool.clock), pool.slot(nas), None)
         for name in volumes:
@@ -50,6 +58,8 @@ def test_volumes_wake_a_machine_and_block_its_power_off(cluster, pool):
             assert cluster.commands(nas) == ["on"]
             client.delete(Pod, name, tenant, grace_period=0)
         pool.until("the machine is powered off", lambda: cluster.commands(nas) == ["on", "off"])
-    client.delete(Node, nas, pool.namespace)
-    pool.until("the slot is gone", lambda: all(slot.name != nas for slot in client.list(Node).items))
+    for name in (nas, worker):
+        client.delete(Node, name, pool.namespace)
+    pool.until("the slots are gone", lambda: all(slot.name not in {nas, worker} for slot in client.list(Node).items))
+    client.delete(CoreNode, node, None)
     client.delete(Group, "shares", pool.namespace)
