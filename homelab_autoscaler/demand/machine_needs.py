@@ -113,14 +113,14 @@ class MachineNeeds:
         if pod.ended:
             return False
         if pod.state.node_name:
-            return not self.appears_off(pod.state.node_name) or self._may_outlast_kubelet(need)
+            return not self.is_presumed_off(pod.state.node_name) or self._may_be_mounted_without_heartbeat(need)
         if pod.deleting or pod.state.is_gated:
             return False
         # The pod is not scheduled before its volume exists, and the CSI driver needs the server to create it.
         return bool(self._view.storage.provisioning_servers(pod) & hosts_of(need.slot)) or self._awaits_boot(pod)
 
-    def appears_off(self, node_name: str) -> bool:
-        """Return whether the node has no heartbeat, and its slot or a user regards its machine as off."""
+    def is_presumed_off(self, node_name: str) -> bool:
+        """Return whether the node has no heartbeat, and is tainted out-of-service or has a slot that reports Off."""
         view, node = self._view, self._view.node_named(node_name)
         if node is not None and not node.status_unknown:
             return False
@@ -143,9 +143,10 @@ class MachineNeeds:
         """Return the pods that keep the machine on now, oldest first."""
         return [self._describe(need) for need in self.of_slot(slot) if need.keeps_on and self.is_current(need)]
 
-    def _may_outlast_kubelet(self, need: MachineNeed) -> bool:
-        """Return whether a mount may still exist without a heartbeat. Containers keep running when a kubelet hangs."""
+    def _may_be_mounted_without_heartbeat(self, need: MachineNeed) -> bool:
+        """Return whether the node may only be hung. Containers keep running when a kubelet hangs."""
         node = self._view.node_named(need.pod.state.node_name)
+        # After a successful shutdown Job, the operator deletes the Node or sets its Suspended condition.
         if node is None or is_suspended(node) or _is_out_of_service(node):
             return False
         return need.is_from_volume and need.pod.state.has_kubelet_status
@@ -154,7 +155,8 @@ class MachineNeeds:
         reason = "uses a share of the machine" if need.is_from_volume else "names the machine in needs-machines"
         fix = "wait until it ends" if need.pod.is_task else "stop the pod while it is unused"
         if (node := self._view.node_named(need.pod.state.node_name)) and node.status_unknown:
-            fix = f"restart its node {node.name}. If that stays off, taint it with {_OUT_OF_SERVICE}:NoExecute"
+            taint = f"run `kubectl taint node {node.name} {_OUT_OF_SERVICE}:NoExecute`"
+            fix = f"bring its node {node.name} back. If you have checked that the node is off, you can instead {taint}"
         return BlockingPod(need.pod, reason, fix)
 
     @cached_property
@@ -174,15 +176,15 @@ class MachineNeeds:
         return slots[0] if len(slots) == 1 else None
 
     def _why_no_wake(self, pod: PodSummary, slot: Node) -> str:
-        group, node_name = self._view.group_of(slot), slot.spec.kubernetes_node_name
+        group, needed_node = self._view.group_of(slot), slot.spec.kubernetes_node_name
         if restriction := self._trigger.why_restricted(pod):
             return restriction
         if group is None or group.spec.wake_on_demand is None:
             return f"pool {slot.group} has no spec.wakeOnDemand"
-        if node_name and not is_workload(pod):  # The pods of a DaemonSet would keep each other's nodes on.
+        if needed_node and not is_workload(pod):  # The pods of a DaemonSet would keep each other's nodes on.
             return "a DaemonSet pod or static pod cannot request a node"
-        if pod.state.node_name and self.appears_off(pod.state.node_name):
+        if pod.state.node_name and self.is_presumed_off(pod.state.node_name):
             return f"its node {pod.state.node_name} has no heartbeat"
-        if pod.deleting and node_name and node_name == pod.state.node_name:
+        if pod.deleting and needed_node and needed_node == pod.state.node_name:
             return "the pod is leaving that machine"
         return "the pod matches wakeOnDemand.ignorePods" if is_ignored(pod, group) else ""

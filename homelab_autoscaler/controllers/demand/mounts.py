@@ -38,7 +38,7 @@ class WatchedMounts(Mounts):
         """Remember each node with a mount until it is off, because its drain removes the pods earlier."""
         self._nodes = {
             slot.uid: {pod.state.node_name for pod in needs.mounts(slot)}
-            | {name for name in self._earlier_nodes(view, slot) if not needs.appears_off(name)}
+            | {name for name in self._earlier_nodes(view, slot) if not needs.is_presumed_off(name)}
             for slot in view.all(Node)
             if slot.spec.probe
         }
