@@ -38,8 +38,6 @@ from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-    from homelab_autoscaler.lifecycle.shutdown.node_deletion import NodeDeleter
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
@@ -83,11 +81,7 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
         message = f"waiting to power on machine {snapshot.slot.name}, because {describe_deletion(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
         raise RequeueError(None, conditions.node_deletion_pending(message))  # Wait for a watch event.
-    if (
-        node.metadata.finalizers
-        and _is_stale_node(deps.heartbeats, deps.node_deleter, snapshot, node)
-        and _try_delete_node(deps, snapshot, node)
-    ):
+    if node.metadata.finalizers and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
         message = f"node {node.name} from an earlier boot is being deleted: {describe_finalizers(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.NODE_BEING_DELETED, message)
         raise RequeueError(deps.after_requeue_delay(snapshot.now))
@@ -135,11 +129,7 @@ def add_claim_finalizer(ctx: TransitionContext) -> None:
 def delete_stale_node(ctx: TransitionContext) -> None:
     """Delete the previous boot's Node, unless it has to be kept."""
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
-    if (
-        node is not None
-        and _is_stale_node(deps.heartbeats, deps.node_deleter, snapshot, node)
-        and _try_delete_node(deps, snapshot, node)
-    ):
+    if node is not None and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
         message = f"the operator deleted node {node.name}, which was left over from an earlier boot"
         deps.recorder.event(snapshot.slot, "Normal", events.STALE_NODE_DELETED, message)
 
@@ -246,18 +236,19 @@ def power_requested_message(job_name: str, slot_name: str) -> str:
     return f"started Job {job_name} to power on machine {slot_name}"
 
 
-def _is_stale_node(
-    heartbeats: HeartbeatTracker, node_deleter: NodeDeleter, snapshot: SlotSnapshot, node: CoreNode
-) -> bool:
+def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
     """Return whether the Node is left over from an earlier boot and the operator may delete it.
 
     The heartbeat must have stopped, because a running kubelet does not register again.
     """
     if snapshot.power is PowerState.ON or _may_keep_running(snapshot):
         return False
-    if not node_deleter.may_delete_before_boot(snapshot, node):
+    standalone = (slot for slot in deps.cached.slots.list() if slot.spec.probe)
+    if any(node.name in deps.operator.mounts.nodes(slot) for slot in standalone):
+        return False  # The machine may only be hung. Its pods would be deleted too, and they show what it mounts.
+    if not deps.node_deleter.may_delete_before_boot(snapshot, node):
         return False
-    return heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
+    return deps.heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
 
 
 def _may_keep_running(snapshot: SlotSnapshot) -> bool:

@@ -470,6 +470,19 @@ def test_mount_counts_after_the_claim_of_a_hung_node_has_ended(cluster, claim_en
 
 
 @pytest.mark.exhaustive
+@pytest.mark.parametrize("restarts", [False, True])
+def test_mount_counts_while_a_hung_node_is_started_again(cluster, restarts):
+    start_pod_on_worker(cluster)
+    cluster.set_behaviour("w", kubelet_hung=True)
+    cluster.run(900)
+    cluster.create_claim("w")
+    if restarts:
+        cluster.restart()
+    cluster.until("off", lambda: "off" in cluster.commands(), within=1500)
+    assert cluster.power("w") == "off"
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("fix", ["taint", "restart"])
 def test_user_can_end_the_mount_of_a_node_that_lost_power(cluster, fix):
     start_pod_on_worker(cluster)
