@@ -54,8 +54,8 @@ def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
             deps.node_writer.try_apply(node, powered_on_patch(node))
             message = "the kubelet is sending heartbeats"
             _set_suspended(deps, node, suspended=False, reason="HeartbeatResumed", message=message)
-        elif is_off and snapshot.slot.keeps_node(snapshot.group) and not is_control_plane(node):
-            if snapshot.freeze is None:
+        elif is_off and snapshot.slot.keeps_node(snapshot.group):
+            if snapshot.freeze is None and not is_control_plane(node):
                 deps.node_writer.try_apply(node, powered_off_patch(node))
             if snapshot.shutdown_succeeded_since_boot:
                 message = "a shutdown Job powered the machine off or put it to sleep"

@@ -533,6 +533,21 @@ def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_its_node(cluster, n
 
 
 @pytest.mark.exhaustive
+def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_a_control_plane_node(cluster):
+    cluster.assembly = replace(cluster.assembly, allow_control_plane=True)
+    cluster.restart()
+    claim = start_pod_on_worker(cluster)
+    agent = DaemonSet(cluster, affinity={}, **MOUNT, **ON_WORKER)
+    cluster.client.patch(Node, "w", NAMESPACE, MergePatch({"spec": {"allowControlPlane": True}}))
+    labels = {"node-role.kubernetes.io/control-plane": ""}
+    cluster.client.patch(CoreNode, "node-w", None, MergePatch({"metadata": {"labels": labels}}))
+    cluster.run(5)
+    cluster.delete_claim(claim, "Unclaimed")
+    wait_for(cluster, "Off", within=600)
+    assert (cluster.power("w"), agent.pods()["node-w"]["status"]["phase"]) == ("off", "Running")
+
+
+@pytest.mark.exhaustive
 def test_keep_for_still_holds_after_a_pod_has_replaced_the_claim(cluster):
     cluster.apply_group(wakeOnDemand=ON_DEMAND, manualPowerOn={"keepFor": "30m"})
     cluster.run(10)
