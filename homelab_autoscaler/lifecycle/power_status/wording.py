@@ -185,9 +185,8 @@ def _is_known_off(snapshot: SlotSnapshot) -> bool:
     """Return whether a successful shutdown Job or, on an unclaimed slot, the last claim shows the machine is off."""
     if snapshot.shutdown_succeeded_since_boot:
         return True
-    return (
-        snapshot.owning_claim is None and not snapshot.activity.recently_used and last_claim_powered_off(snapshot.slot)
-    )
+    may_be_on = snapshot.activity.recently_used or snapshot.shutdown_record.last_error
+    return snapshot.owning_claim is None and not may_be_on and last_claim_powered_off(snapshot.slot)
 
 
 def _is_booting(snapshot: SlotSnapshot) -> bool:

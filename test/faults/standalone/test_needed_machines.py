@@ -466,6 +466,7 @@ def test_mount_counts_after_the_claim_of_a_hung_node_has_ended(cluster, claim_en
     cluster.restart()
     cluster.run(200)
     assert (cluster.power("w"), claim_of(cluster, "w"), cluster.commands()) == ("up", None, ["on"])
+    assert cluster.condition(cluster.slot("w"), "Observed").reason == "NoHeartbeat"
     assert "kubectl taint node node-w" in claim_of(cluster).condition("Idle").message
 
 
