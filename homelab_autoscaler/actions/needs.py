@@ -73,9 +73,10 @@ def _find_pool_need(actor: Actor, slot: Node, group: Group | None, claims: list[
     is_on_demand = group is not None and group.spec.wake_on_demand is not None
     if group is None or not (is_on_demand or any(source_of(claim) in {WAKE_ON_DEMAND, ROLLOUT} for claim in current)):
         return _find_autoscaler_need(actor, slot) if group and group.reports_connected_autoscaler else None
-    in_target = {claim.slot_name for claim in claims if is_in_target(claim) and claim.spec.request.group == group.name}
+    in_target = {claim.slot_name for claim in claims if is_in_target(claim)}
     if group.spec.min_size and not group.uses_cluster_autoscaler:
-        nodes = {entry.name for entry in node_slots(actor.client.list(Node, slot.namespace).items)}
+        slots = node_slots(actor.client.list(Node, slot.namespace).items)
+        nodes = {entry.name for entry in slots if entry.group == group.name}
         if slot.name in nodes and len((in_target & nodes) - {slot.name}) < group.spec.min_size:
             return Need(WAKE_ON_DEMAND, f"minSize of pool {group.name}")
     try:

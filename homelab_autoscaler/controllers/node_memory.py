@@ -22,7 +22,7 @@ from homelab_autoscaler.lifecycle.node.memory import (
     restore_patch,
     slot_node,
 )
-from homelab_autoscaler.lifecycle.node.patches import drift_patch, on_demand_taint_patch
+from homelab_autoscaler.lifecycle.node.patches import drift_patch, on_demand_taint_patch, pool_change_patch
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.client import TokenBucket
@@ -68,6 +68,7 @@ class NodeMemoryReconciler:
             remember_node(deps.client, deps.recorder, snapshot, self._workloads.drivers_on(snapshot.node_name))
             if node is not None and (
                 patch := drift_patch(node, snapshot.slot, snapshot.group, snapshot.owning_claim)
+                or pool_change_patch(node, snapshot.slot, snapshot.group)
                 or on_demand_taint_patch(node, snapshot.slot, snapshot.group)
             ):
                 limit = TokenBucket(1 / _DRIFT_INTERVAL_SECONDS, _DRIFT_BURST, deps.clock)

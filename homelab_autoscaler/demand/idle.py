@@ -437,9 +437,10 @@ def _earlier_releases(view: ClusterView, candidate: Candidate, now: datetime) ->
         released_at = other.metadata.deletion_timestamp
         if released_at is None or not other.active or end_reason(other) is not Reason.IDLE:
             continue
-        if any(slot and slot.spec.probe for slot in (candidate.slot, view.slot_of(other))):
+        slot = view.slot_of(other)
+        if candidate.slot.spec.probe or (slot and slot.spec.probe):
             continue  # A standalone machine has no drain.
-        is_same_pool = (other.namespace, other.spec.request.group) == (candidate.group.namespace, candidate.group.name)
+        is_same_pool = slot in view.slots_of(candidate.group)
         must_wait = candidate.evicted or (is_same_pool and not other.status.shutdown_job_name)
         if must_wait and not is_far_ahead(released_at, now) and now < released_at + _EARLIER_RELEASE_TIMEOUT:
             yield "another machine is released first", released_at + _EARLIER_RELEASE_TIMEOUT

@@ -104,14 +104,13 @@ def _power_off_blockers(client: Client, slot: Node) -> Iterator[str]:
 
 def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
     """Yield the names of the pool's slots that are being tested or are still booting after a test."""
-    for other in client.list(Node, slot.namespace).items:
-        if other.group == slot.group and is_under_test(other):
-            yield other.name
+    pool = {other.name: other for other in client.list(Node, slot.namespace).items if other.group == slot.group}
+    yield from (name for name, other in pool.items() if is_under_test(other))
     for claim in client.list(NodeClaim, slot.namespace).items:
         is_starting = claim.active and claim.phase is not ClaimPhase.READY
         if (
             is_starting
-            and claim.spec.request.group == slot.group
+            and claim.slot_name in pool
             and names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         ):
             yield claim.slot_name

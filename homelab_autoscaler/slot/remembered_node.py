@@ -10,6 +10,7 @@ See docs/design/remembered-nodes.md.
 from __future__ import annotations
 
 import re
+import zlib
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import lru_cache
@@ -306,6 +307,11 @@ def is_discovered_label(key: str, record: RememberedNode) -> bool:
 def is_in_kubernetes_domain(key: str) -> bool:
     """Return whether the key is in a domain in which NodeRestriction limits what a kubelet can set."""
     return _is_listed(key, ["kubernetes.io", "k8s.io"])
+
+
+def taint_checksum(taint: Taint) -> int:
+    """Return a short, fixed-size stand-in for a taint's key and effect."""
+    return zlib.crc32(f"{taint.key}:{taint.effect}".encode())
 
 
 def describe_keys(keys: list[str], count: int) -> str:

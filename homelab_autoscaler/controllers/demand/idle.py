@@ -146,11 +146,16 @@ class IdleReconciler:
     def _store(self, slot: Node, record: MovedPods) -> None:
         patch_metadata(self._deps.client, slot, {"annotations": record.to_annotation()})
 
+    def _group_of(self, claim: NodeClaim) -> Group | None:
+        """Return the current pool of the claim's slot. The claim names the pool at the time of the request."""
+        slot = self._deps.cached.slots.get(claim.slot_name, claim.namespace)
+        return self._deps.cached.groups.get(slot.group, slot.namespace) if slot else None
+
     def _clear_stale_timers(self) -> None:
         """Remove the `Idle` condition where a change of the Group has ended the timer. It must not resume later."""
         deps = self._deps
         for claim in deps.cached.claims.list():
-            group = deps.cached.groups.get(claim.spec.request.group, claim.namespace)
+            group = self._group_of(claim)
             if claim.wants_machine and not is_candidate(claim, group) and not _has_expiry(claim, group):
                 with suppress(NotFoundError):
                     deps.claim_status.set_idle(claim, None)
@@ -164,7 +169,7 @@ class IdleReconciler:
             self._unsynced_since = deps.clock.monotonic()
         if deps.clock.monotonic() - self._unsynced_since >= _SYNC_SECONDS:
             for claim in deps.cached.claims.list():
-                group = deps.cached.groups.get(claim.spec.request.group, claim.namespace)
+                group = self._group_of(claim)
                 if is_candidate(claim, group):
                     deps.claim_status.set_idle(claim, PODS_UNKNOWN)
         return Result(requeue_after=deps.settings.retry_interval)

@@ -9,7 +9,6 @@ See docs/design/remembered-nodes.md.
 
 from __future__ import annotations
 
-import zlib
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -30,12 +29,13 @@ from homelab_autoscaler.slot.remembered_node import (
     describe_keys,
     is_in_kubernetes_domain,
     is_remembered,
+    taint_checksum,
 )
 
 if TYPE_CHECKING:
     from collections.abc import Set as AbstractSet
 
-    from homelab_api.core import CoreNode, Taint
+    from homelab_api.core import CoreNode
     from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
@@ -171,7 +171,10 @@ def _record_of(
         annotations.pop(names.ANNOTATION_SCALE_DOWN_DISABLED, None)
     # A taint stays on the Node when it is removed from the spec. It must not be mistaken for a user's taint then.
     spec_taints = configured_metadata(snapshot.slot, snapshot.group).taints
-    from_spec = set(map(_checksum, node.spec.taints)) & {*map(_checksum, spec_taints), *previous.spec_taint_checksums}
+    from_spec = set(map(taint_checksum, node.spec.taints)) & {
+        *map(taint_checksum, spec_taints),
+        *previous.spec_taint_checksums,
+    }
 
     # Some controllers keep a heartbeat in an annotation. Copying each beat would keep an idle operator writing, so
     # repeated changes are only recorded once the Node is not Ready, which is before it is deleted.
@@ -207,7 +210,7 @@ def _without_spec_keys(
     """Remove readiness taints, and the keys that a spec lists or has put on the Node. `from_spec` lists such taints."""
     configured = configured_metadata(snapshot.slot, snapshot.group)
     readiness_taints = snapshot.group.spec.node_readiness_taints if snapshot.group else ()
-    taints = from_spec | set(map(_checksum, (*configured.taints, *readiness_taints)))
+    taints = from_spec | set(map(taint_checksum, (*configured.taints, *readiness_taints)))
     labels = applied_keys(node, "labels") | configured.labels.keys()
     annotations = applied_keys(node, "annotations") | configured.annotations.keys()
     return replace(
@@ -215,13 +218,8 @@ def _without_spec_keys(
         labels={key: value for key, value in record.labels.items() if key not in labels},
         annotations={key: value for key, value in record.annotations.items() if key not in annotations},
         changing_annotations=[key for key in record.changing_annotations if key not in annotations],
-        taints=[taint for taint in record.taints if _checksum(taint) not in taints],
+        taints=[taint for taint in record.taints if taint_checksum(taint) not in taints],
     )
-
-
-def _checksum(taint: Taint) -> int:
-    """Return a short, fixed-size stand-in for a taint's key and effect."""
-    return zlib.crc32(f"{taint.key}:{taint.effect}".encode())
 
 
 def slot_node(snapshot: SlotSnapshot) -> CoreNode | None:

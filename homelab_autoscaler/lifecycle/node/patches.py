@@ -24,6 +24,7 @@ from homelab_autoscaler.phase import (
     is_powered_off_taint,
 )
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
+from homelab_autoscaler.slot.remembered_node import RememberedNode, taint_checksum
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -59,6 +60,23 @@ def labels_and_provider_id_patch(node: CoreNode, slot: Node, group: Group | None
     if not node.spec.provider_id and all(taint.key != names.TAINT_UNINITIALIZED for taint in node.spec.taints):
         patch["spec"] = {"providerID": provider_id}
     return patch
+
+
+def pool_change_patch(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:
+    """Return a patch that replaces the label and removes the taints of the pool that the slot has left.
+
+    The label is the only evidence of the move, so this patch must precede any other that sets it.
+    """
+    previous, record = node.metadata.labels.get(names.LABEL_GROUP), RememberedNode.read(slot)
+    if group is None or previous in {None, group.name} or foreign_namespace(node, slot):
+        return {}
+    if group.spec.unreadable_field or slot.spec.unreadable_field:
+        return {}  # A taint that seems dropped may still be configured.
+    dropped = set(record.spec_taint_checksums if record and record.uid == node.uid else ())
+    dropped -= set(map(taint_checksum, configured_metadata(slot, group).taints))
+    kept = [taint for taint in node.spec.taints if taint_checksum(taint) not in dropped]
+    spec = {"taints": [taint.to_json() for taint in kept]} if kept != node.spec.taints else {}
+    return _without_empty({"metadata": {"labels": {names.LABEL_GROUP: group.name}}, "spec": spec})
 
 
 def is_joining(node: CoreNode, slot: Node) -> bool:

@@ -42,6 +42,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
     foreign_namespace,
     labels_and_provider_id_patch,
     on_demand_taint_patch,
+    pool_change_patch,
     ready_patch,
     undrain_patch,
 )
@@ -197,9 +198,11 @@ def _label_node(
             )
             or node
         )
-    # The node works without the taint, so a policy that denies it must not fail the startup.
-    patch = on_demand_taint_patch(node, snapshot.slot, snapshot.group)
-    node, _ = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
+    # The node works without these, so a policy that denies them must not fail the startup.
+    for build in (on_demand_taint_patch, pool_change_patch):
+        node, _ = _patch_node(
+            deps, snapshot.slot, node, build(node, snapshot.slot, snapshot.group), can_retry=can_retry
+        )
     patch = labels_and_provider_id_patch(node, snapshot.slot, snapshot.group, claim_provider_id(claim))
     return _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)[1]
 

@@ -1,0 +1,76 @@
+"""A slot moves to another pool, as with `init --pool` or a change of its label in Git."""
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.pending_pods import create_pending_pod
+from virtual.queries import is_off_and_idle
+from virtual.stalling import memory_controller_stalled
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Pod
+from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+OLD, NEW, OWN = ({"key": key, "effect": "NoSchedule"} for key in ("old", "new", "own"))
+
+
+@pytest.fixture
+def claim(cluster):
+    """The ready claim of a machine in a pool without wake on demand. The user has tainted its Node."""
+    cluster.apply_group(nodeObjects="Keep", nodeTaints=[OLD])
+    cluster.apply_group("new", nodeObjects="Keep", nodeTaints=[NEW], wakeOnDemand={"idleTimeout": "2m"})
+    cluster.add_machine(boot_seconds=3, stop_seconds=1)
+    claim = cluster.create_claim("m", Call.ADOPT)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"taints": [OLD, OWN]}}))
+    cluster.run(5)
+    return claim
+
+
+def move(cluster):
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: "new"}}}))
+
+
+def pool_and_taints(cluster):
+    node = cluster.node()
+    return node.metadata.labels[names.LABEL_GROUP], {taint.key for taint in node.spec.taints} & {"old", "new", "own"}
+
+
+@pytest.mark.parametrize("delete_old_pool", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
+def test_running_machine_follows_the_new_pool_without_a_power_cycle(cluster, claim, delete_old_pool):
+    move(cluster)
+    if delete_old_pool:
+        cluster.client.delete(Group, "pool", NAMESPACE)
+    cluster.run(100)
+
+    assert pool_and_taints(cluster) == ("new", {"new", "own"})
+    assert (cluster.refetch(claim).wants_machine, cluster.commands("m")) == (True, ["on"])
+    assert cluster.get(Group, "new").status.on == 1
+    cluster.until("the new pool's idle timeout ends", lambda: cluster.power("m") == "off", within=120, step=5)
+    old = cluster.get(Group, "pool")
+    assert old is None if delete_old_pool else old.status.slots == 0
+
+
+@pytest.mark.exhaustive
+def test_pod_of_the_new_pool_wakes_a_machine_that_moved_while_it_was_off(cluster, claim):
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=5)
+
+    move(cluster)
+    create_pending_pod(cluster.client, "p", nodeSelector={names.LABEL_GROUP: "new"}, tolerations=[NEW, OWN])
+
+    cluster.until("the pod runs", lambda: cluster.get(Pod, "p").status.phase == "Running", within=300, step=5)
+    assert cluster.commands("m") == ["on", "off", "on"]
+
+
+@pytest.mark.exhaustive
+def test_gate_removes_the_taints_of_the_old_pool_before_it_changes_the_label(cluster, claim):
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=5)
+
+    with memory_controller_stalled(cluster):
+        move(cluster)
+        cluster.claim_and_wait_until_ready()
+        assert pool_and_taints(cluster) == ("new", {"new", "own"})
