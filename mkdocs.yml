@@ -53,6 +53,7 @@ nav:
       - use-cases/hypervisor.md
       - use-cases/gaming-pc.md
       - use-cases/power-cut.md
+      - use-cases/examples.md
   - Concepts:
       - concepts/index.md
       - concepts/machine-status.md

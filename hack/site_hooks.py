@@ -25,16 +25,33 @@ OUTSIDE_PAGES = {
     ROOT / "charts/homelab-autoscaler/README.md": "reference/helm-values.md",
 }
 """The site path of each page that is conventionally kept outside docs/."""
+EXAMPLES, EXAMPLES_PAGE = ROOT / "examples", "use-cases/examples.md"
 _LINK = re.compile(r"\[([^\[\]`]*|`[^`]*`)\]\(([\w./-]+)(#[\w-]+)?\)")
 """A relative Markdown link. The groups are its label, path and optional anchor."""
 _log = logging.getLogger("mkdocs.hooks")
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
-    """Add the pages from outside docs/."""
+    """Add the pages from outside docs/, and the examples."""
     for path, name in OUTSIDE_PAGES.items():
         files.append(File.generated(config, name, abs_src_path=str(path)))
+    files.append(File.generated(config, EXAMPLES_PAGE, content=_examples_page()))
     return files
+
+
+def _examples_page() -> str:
+    """Return a page with every file in examples/."""
+    lines = ["# Example manifests", "These are the files in the repository's `examples` directory."]
+    for folder in sorted(EXAMPLES.iterdir()):
+        lines.append(f"## {folder.name} {{{_example_anchor(folder)}}}")
+        for path in sorted(folder.rglob("*.yaml")):
+            lines.append(f"### {path.relative_to(EXAMPLES)} {{{_example_anchor(path)}}}")
+            lines.append(f"```yaml\n{path.read_text(encoding='utf-8')}```")
+    return "\n\n".join(lines)
+
+
+def _example_anchor(path: Path) -> str:
+    return "#" + re.sub(r"\W", "-", str(path.relative_to(EXAMPLES))) if path != EXAMPLES else ""
 
 
 def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
@@ -44,11 +61,13 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
 
 
 def _rewrite_link(link: re.Match[str], page: Page) -> str:
-    """Rewrite a relative link. A link to a file outside docs/ becomes its path, and the file must exist."""
+    """Rewrite a relative link. A link to a file that the site lacks becomes its path, and the file must exist."""
     label, path, anchor = link.groups("")
     target = (Path(str(page.file.abs_src_path)).parent / path).resolve()
     if target in OUTSIDE_PAGES:
         target = DOCS / OUTSIDE_PAGES[target]
+    elif target.is_relative_to(EXAMPLES) and target.exists():
+        target, anchor = DOCS / EXAMPLES_PAGE, _example_anchor(target)
     if target.is_relative_to(DOCS):
         return f"[{label}]({os.path.relpath(target, (DOCS / page.file.src_uri).parent)}{anchor})"
     if not target.exists():
