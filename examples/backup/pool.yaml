@@ -14,7 +14,7 @@ spec:
     - {key: dedicated, value: backup, effect: NoSchedule}  # keeps other pods off the machine
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: backup-1
   namespace: homelab-pools

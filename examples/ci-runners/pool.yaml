@@ -12,7 +12,7 @@ spec:
   maintenance: {afterOff: 14d}  # boot an unused machine for its updates
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: ci-1
   namespace: homelab-pools
@@ -32,7 +32,7 @@ spec:
         hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIE7JcMYpKWRN4LdH30SKK7QjZ7pVuXRdZiOGaEzHB7US
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: ci-2
   namespace: homelab-pools

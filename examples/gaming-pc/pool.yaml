@@ -13,7 +13,7 @@ spec:
     - {key: nvidia.com/gpu, value: present, effect: NoSchedule}
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: gaming-pc
   namespace: homelab-pools

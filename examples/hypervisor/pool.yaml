@@ -9,7 +9,7 @@ spec:
   wakeOnDemand: {}
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: pve
   namespace: homelab-pools
@@ -46,7 +46,7 @@ spec:
     idleTimeout: 10m
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: vm-1
   namespace: homelab-pools

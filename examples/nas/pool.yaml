@@ -10,7 +10,7 @@ spec:
     idleTimeout: 10m  # starts when the last pod that mounts a share has finished
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: nas
   namespace: homelab-pools

@@ -11,7 +11,7 @@ spec:
     idleTimeout: 2m  # starts when KEDA has deleted the pod
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: ollama-1
   namespace: homelab-pools

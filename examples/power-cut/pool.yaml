@@ -31,7 +31,7 @@ spec:
     resumeAboveCharge: 60
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: compute-1
   namespace: homelab-pools
@@ -43,7 +43,7 @@ spec:
     ipmi: {address: 192.0.2.51, secretName: compute-1-ipmi}
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
-kind: Node  # a slot, which describes one machine
+kind: Node  # a slot, which describes one machine. `init` replaces this sample with yours
 metadata:
   name: storage-1
   namespace: homelab-pools

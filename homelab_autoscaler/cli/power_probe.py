@@ -9,7 +9,7 @@ import secrets
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import Severity
+from homelab_api.conditions import Severity, find_condition
 from homelab_api.v2alpha1 import Group, Node, SlotCondition, SlotPhase
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS
 from homelab_autoscaler.lifecycle.power_status.probes import is_debug_request, probe_job_name, probe_type_prefix
@@ -73,26 +73,42 @@ def _wait_for_results(
 ) -> dict[str, ProbeResult]:
     results: dict[str, ProbeResult] = {}
     waiting = {slot.name: slot for slot in slots}
-    requested_at = clock.monotonic()
+    requested_at, blocked_since = clock.monotonic(), dict[str, float]()
     while waiting and clock.monotonic() < requested_at + timeout:
         clock.sleep(_POLL_INTERVAL)
         for slot in client.list(Node, slots[0].namespace).items:
             if slot.name not in waiting:
                 continue
             waiting[slot.name] = slot
-            result = None
-            if _has_started(slot, request_id):
-                result = ProbeRecord.read(slot).result
-            elif _current_request(slot, request_id) is None:
-                result = ProbeResult(ProbeOutcome.SKIPPED, "another command is probing the machine. Try again")
-            elif clock.monotonic() >= requested_at + _START_TIMEOUT:
-                result = _blocked_result(slot)
+            now, problem = clock.monotonic(), _start_problem(slot)
+            result = None if problem else _current_result(slot, request_id, now - requested_at)
+            # The Job would report the problem only at its deadline. A short one, such as a failed pull, may pass.
+            if problem and now >= blocked_since.setdefault(slot.name, now) + _START_TIMEOUT:
+                result = ProbeResult(ProbeOutcome.FAILED, problem)
             if result is not None:
                 results[slot.name] = _with_job_name(result, slot, request_id)
                 del waiting[slot.name]
     for name, slot in waiting.items():
         results[name] = _with_job_name(_timeout_result(slot, request_id, timeout), slot, request_id)
     return results
+
+
+def _current_result(slot: Node, request_id: str, seconds_waited: float) -> ProbeResult | None:
+    if _has_started(slot, request_id):
+        return ProbeRecord.read(slot).result
+    if _current_request(slot, request_id) is None:
+        return ProbeResult(ProbeOutcome.SKIPPED, "another command is probing the machine. Try again")
+    return _blocked_result(slot) if seconds_waited >= _START_TIMEOUT else None
+
+
+def _start_problem(slot: Node) -> str:
+    """Return why the pod of the slot's unfinished probe Job cannot start, or ""."""
+    record, power = ProbeRecord.read(slot), find_condition(slot.status.conditions, SlotCondition.POWER)
+    if power is None or record.started_at is None or record.result is not None:
+        return ""
+    return (
+        power.message if power.message.startswith(f"Job {probe_job_name(slot, record.started_at)} cannot start") else ""
+    )
 
 
 def _with_job_name(result: ProbeResult, slot: Node, request_id: str) -> ProbeResult:

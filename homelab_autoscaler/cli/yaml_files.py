@@ -2,24 +2,22 @@
 
 from __future__ import annotations
 
+import json
 import re
 import sys
 import textwrap
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import yaml
 
 from homelab_autoscaler.cli.errors import UsageError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
 
     from homelab_api.meta import JsonObject
-
-_SPEC_LINE: Final = re.compile(r"(?m)^spec:.*?(?P<newline>\r?\n)(?=(?: *(?:#.*|\r)?\n)*(?P<indent> +))")
-"""Also captures the indentation of the first field, after any comments and empty lines."""
 
 
 class _Loader(yaml.SafeLoader):
@@ -82,18 +80,54 @@ def as_yaml(objects: Iterable[JsonObject]) -> str:
     )
 
 
-def add_to_spec(text: str, selects: Callable[[JsonObject], bool], fields: JsonObject) -> str | None:
-    """Insert fields into the `spec` of the selected document, and keep all other text, including comments.
+def split_documents(text: str) -> list[str]:
+    """Return the text of each document, with its `---` line and its comments."""
+    return [part for part in re.split(r"(?m)^(?=---(?:\s|$))", text) if part]
+
+
+def parse_document(text: str) -> list[JsonObject]:
+    """Return the objects in one document that `read_documents` has accepted."""
+    return [item for document in yaml.load_all(text, _Loader) if document for item in _list_items(document)]
+
+
+def nest(path: Sequence[str], value: Any) -> Any:
+    """Return mappings with the keys of `path` around the value."""
+    return {path[0]: nest(path[1:], value)} if path else value
+
+
+def merge(base: JsonObject, fields: JsonObject) -> JsonObject:
+    """Return `base` with `fields`. Mappings are merged, and other values are replaced."""
+    return base | {
+        key: merge(base[key], value) if isinstance(value, dict) and isinstance(base.get(key), dict) else value
+        for key, value in fields.items()
+    }
+
+
+def set_field(text: str, path: Sequence[str], value: Any) -> str | None:
+    """Add a field to a document or replace a scalar, and keep all other text, including comments.
 
     Returns:
-        The new text, or None if no document is selected or its style does not allow that, as with JSON.
+        The new text, or None if the document's style does not allow that, for example because of an anchor.
     """
-    bodies = list(yaml.load_all(text, _Loader))
-    for body, document in zip(bodies, yaml.compose_all(text, _Loader), strict=True):
-        if body and selects(body) and (spec := _SPEC_LINE.search(text, document.start_mark.index)):
-            lines = textwrap.indent(as_yaml([fields]).removeprefix("---\n"), spec["indent"])
-            changed = text[: spec.end()] + lines.replace("\n", spec["newline"]) + text[spec.end() :]
-            body["spec"] |= fields
-            with suppress(yaml.YAMLError):
-                return changed if list(yaml.load_all(changed, _Loader)) == bodies else None
+    key, node, rest = None, yaml.compose(text, _Loader), list(path)
+    assert node is not None
+    while rest and isinstance(node, yaml.MappingNode):
+        if not (entry := next((entry for entry in node.value if entry[0].value == rest[0]), None)):
+            break
+        (key, node), rest = entry, rest[1:]
+    start, end = node.start_mark.index, node.end_mark.index
+    if not rest:
+        new = yaml.dump([value], Dumper=_Dumper, default_flow_style=True).strip()[1:-1]
+    elif key is None or not isinstance(node, yaml.MappingNode):
+        return None
+    elif node.flow_style:
+        start = end = start + 1
+        new = json.dumps(nest(rest, value))[1:-1] + (", " if node.value else "")
+    else:
+        start = end = text.index("\n", key.end_mark.index) + 1
+        new = textwrap.indent(as_yaml([nest(rest, value)]).removeprefix("---\n"), " " * node.start_mark.column)
+    changed = text[:start] + new.replace("\n", "\r\n" if "\r\n" in text else "\n") + text[end:]
+    with suppress(yaml.YAMLError):
+        expected = [merge(body, nest(path, value)) for body in parse_document(text)]
+        return changed if parse_document(changed) == expected else None
     return None

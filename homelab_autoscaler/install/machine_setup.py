@@ -213,6 +213,11 @@ sudo -u "$user" sudo -n -l {program} {allowed[0]} >/dev/null || {{ echo 'sudo ig
 """
 
 
+def as_script(commands: str) -> str:
+    """Return the input for `sh -e` that runs `commands` and reports their success."""
+    return f"{commands}echo 'Setup complete.'\n"
+
+
 def as_root_block(commands: str) -> str:
     """Return one shell command that runs `commands` as root and stops at the first error."""
-    return f"sudo sh -e <<'EOF'\n{commands}echo 'Setup complete.'\nEOF"
+    return f"sudo sh -e <<'EOF'\n{as_script(commands)}EOF"

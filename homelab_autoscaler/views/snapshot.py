@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from datetime import UTC, datetime
-from typing import TYPE_CHECKING, TypeVar
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -28,6 +28,9 @@ SNAPSHOT_KINDS: tuple[type[KubeObject], ...] = (
     Pod,
 )
 """The kinds that a `PoolSnapshot` contains."""
+LOOKUP_LABELS: Final = {"app.kubernetes.io/component": "init-lookup"}
+"""The labels of the temporary pool and slot with which `init` looks up an address."""
+_MAX_LOOKUP_AGE: Final = timedelta(minutes=10)
 _MIN_TIME = datetime.min.replace(tzinfo=UTC)
 
 
@@ -53,6 +56,15 @@ class PoolSnapshot:
     reclaims: tuple[NodeReclaim, ...] = ()
     at: datetime = _MIN_TIME
     unread: frozenset[type[KubeObject]] = frozenset()
+
+    def without_lookups(self) -> PoolSnapshot:
+        """Leave out the temporary objects of `init`. Those that a killed command has left behind reappear later."""
+
+        def is_shown(obj: KubeObject) -> bool:
+            is_lookup = LOOKUP_LABELS.items() <= obj.metadata.labels.items()
+            return not is_lookup or self.at - (obj.metadata.creation_timestamp or _MIN_TIME) > _MAX_LOOKUP_AGE
+
+        return replace(self, groups=tuple(filter(is_shown, self.groups)), slots=tuple(filter(is_shown, self.slots)))
 
 
 def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | None = None) -> PoolSnapshot:
@@ -87,7 +99,7 @@ def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | Non
         schedules=list_if_served(client, ScheduledMachine, namespace),
         at=clock.now() if clock is not None else datetime.now(UTC),
         unread=frozenset(unread),
-    )
+    ).without_lookups()
 
 
 def read_remaining_objects(client: Client, namespace: str | None) -> PoolSnapshot:
@@ -126,7 +138,7 @@ def snapshot_from_cache(cache: Cache, now: datetime) -> PoolSnapshot:
         reclaims=list_cached(NodeReclaim),
         at=now,
         unread=frozenset(SNAPSHOT_KINDS) - synced,
-    )
+    ).without_lookups()
 
 
 def list_if_served(client: Client, kind: type[T], namespace: str | None) -> tuple[T, ...]:

@@ -3,26 +3,26 @@
 from __future__ import annotations
 
 import sys
-from pathlib import Path
-from typing import Annotated, Final
+from pathlib import Path  # noqa: TC003 - typer reads the annotations
+from typing import Annotated
 
 import typer
 
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, open_cluster
+from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init.answers import Flags, Terminal
 from homelab_autoscaler.cli.init.autoscaling import Autoscaling
 from homelab_autoscaler.cli.init.credentials import Credentials
+from homelab_autoscaler.cli.init.dry_run import describe_savings
 from homelab_autoscaler.cli.init.installation import Installation
-from homelab_autoscaler.cli.init.run import Init, InitOptions
+from homelab_autoscaler.cli.init.run import DEFAULT_POOL, Init, InitOptions
 from homelab_autoscaler.cli.init.settings import Session
 from homelab_autoscaler.cli.init.watts import parse_watts_flags
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT
 from homelab_autoscaler.cli.power_test import clean_up_on_signals
 from homelab_autoscaler.cli.settings_flags import parse_seconds
 from homelab_autoscaler.install.power_method import suggested_methods
-
-_DEFAULT_POOL: Final = "homelab"
 
 
 def init(
@@ -73,16 +73,19 @@ def init(
         list[str] | None,
         typer.Option(
             metavar="[NODE:]WATTS",
-            help="The power that a new machine draws when idle, for energy use and savings. Can be repeated.",
+            help="The power that a machine draws when idle, for energy use and savings. Can be repeated.",
             show_default="ask, or else a rough estimate",
         ),
     ] = None,
     pool: Annotated[
-        str,
+        str | None,
         typer.Option(
-            metavar="NAME", help="Pool to create or extend. Cluster Autoscaler needs one per kind of machine."
+            metavar="NAME",
+            help="Pool to create or extend. A machine of another pool moves there. Cluster Autoscaler needs one pool "
+            "per kind of machine.",
+            show_default=f"the pool in --file, the machine's pool, or else {DEFAULT_POOL}",
         ),
-    ] = _DEFAULT_POOL,
+    ] = None,
     autoscaling: Annotated[
         Autoscaling | None,
         typer.Option(
@@ -94,7 +97,13 @@ def init(
     ] = None,
     file: Annotated[
         Path | None,
-        typer.Option("--file", "-f", metavar="FILE", help="YAML file to create or extend.", show_default="POOL.yaml"),
+        typer.Option(
+            "--file",
+            "-f",
+            metavar="FILE",
+            help="YAML file to create or extend. In the file of an example, your machines replace the sample slots.",
+            show_default="POOL.yaml",
+        ),
     ] = None,
     apply: Annotated[
         bool | None,
@@ -117,6 +126,14 @@ def init(
         bool,
         typer.Option("--print-secrets", help="Print new Secrets to stdout, for SOPS or kubeseal. Do not create them."),
     ] = False,
+    dry_run: Annotated[
+        bool,
+        typer.Option(
+            "--dry-run",
+            help="Only show which nodes could sleep, what would keep them on, and the estimated saving. This needs no "
+            "operator, and writes nothing.",
+        ),
+    ] = False,
     timeout: Annotated[
         str, typer.Option(metavar="DURATION", help="How long to wait for each lookup or test.")
     ] = f"{PROBE_TIMEOUT:g}s",
@@ -127,15 +144,20 @@ def init(
     r"""Add running machines to a pool, so that the operator can power them on and off.
 
     The command discovers addresses, host keys and certificates, and asks for the rest. It creates the Secrets, writes
-    a YAML file for Git, prints the commands to run on each machine and tests access.
+    a YAML file for Git, and tests access. It shows a script that prepares each machine, and offers to run it with
+    your own ssh and sudo.
 
     It then offers a power test. A running machine stays on until that test passes, unless its slot is applied from Git.
     By default, a new pool uses wake on demand: pending pods power machines on, and a machine that no pod needs is
     powered off after ten minutes.
 
-    Run it again to add machines or activity checks, or to repeat the test. It never overwrites settings or Secrets.
+    Run it again to add or move machines, or to repeat the test. It shows each change to the cluster before it applies
+    the file, and never overwrites a Secret.
 
     Examples:
+        # Before you install: see which nodes could sleep, and what that would save
+        homelab-autoscaler init --dry-run
+
         # Choose the nodes and answer questions
         homelab-autoscaler init
 
@@ -156,20 +178,16 @@ def init(
     clean_up_on_signals()
     flags = Flags(power or (), settings or (), secret_files or ())
     terminal = Terminal(is_interactive=sys.stdin.isatty(), use_stderr=print_secrets)
-    repeated_flags = [f"--pool={pool}"] if pool != _DEFAULT_POOL else []
-    if activity_check is not None:
-        repeated_flags.append("--activity-check" if activity_check else "--no-activity-check")
-    options = InitOptions(
-        pool=pool,
-        file=file or Path(f"{pool}.yaml"),
-        autoscaling=autoscaling,
-        apply=apply,
-        activity_check=activity_check,
-        print_secrets=print_secrets,
-        watts=parse_watts_flags(watts or ()),
-        repeated_flags=[*repeated_flags, f"--file={file}"] if file else repeated_flags,
-    )
+    options = InitOptions(pool, file, autoscaling, apply, activity_check, print_secrets, parse_watts_flags(watts or ()))
+    if dry_run and (options != InitOptions(watts=options.watts) or address or power or settings or secret_files):
+        raise UsageError(
+            "--dry-run only estimates the saving, and accepts node names and --watts. To write a file without applying "
+            "it, use --no-apply instead."
+        )
     with open_cluster(kubeconfig, context, namespace) as cluster:
+        if dry_run:
+            terminal.print("\n".join(describe_savings(cluster, list(dict.fromkeys(nodes or ())), options.watts)))
+            return
         installation = Installation(cluster, seconds)
         session = Session(installation, flags, terminal, Credentials(installation, flags, terminal))
         Init(session, options).run(list(dict.fromkeys([*(nodes or ()), *flags.nodes])), address or "")

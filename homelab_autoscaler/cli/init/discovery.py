@@ -14,10 +14,12 @@ from homelab_api.names import LABEL_HOSTNAME
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_probe import probe_devices
+from homelab_autoscaler.cli.yaml_files import merge
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.transport.tls import allow_legacy_tls, unverified_context
 from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.views.snapshot import LOOKUP_LABELS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -148,8 +150,10 @@ def _temporary_slot(installation: Installation, body: JsonObject) -> Iterator[No
     client, namespace, name = installation.client, installation.namespace, body["metadata"]["name"]
     with ExitStack() as cleanup:
         # The operator probes only slots that are in a pool.
-        client.create_json(Group, {"metadata": {"name": name}, "spec": {"maxSize": 0}}, namespace)
+        client.create_json(
+            Group, {"metadata": {"name": name, "labels": LOOKUP_LABELS}, "spec": {"maxSize": 0}}, namespace
+        )
         cleanup.callback(client.delete, Group, name, namespace)
-        slot = client.create_json(Node, body, namespace)
+        slot = client.create_json(Node, merge(body, {"metadata": {"labels": LOOKUP_LABELS}}), namespace)
         cleanup.callback(client.delete, Node, name, namespace)
         yield slot

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from homelab_api import names
@@ -20,6 +21,8 @@ from homelab_autoscaler.runtime import ApiError, Client, ForbiddenError, Invalid
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.cli.cluster import Cluster
 
@@ -55,7 +58,7 @@ class Installation:
         except KindNotServedError:
             raise CommandError(
                 "the operator is not installed in this cluster. Check `kubectl config current-context`. To install it, "
-                "run `make publish REGISTRY=<your registry>` in the repository, then the `helm install` that it prints."
+                "see docs/getting-started/install.md. To see first what it could save, add --dry-run."
             ) from None
         leases = client.list(
             Lease, find_operator_namespace(client), field_selector=f"metadata.name={LEADER_LEASE}"
@@ -114,13 +117,19 @@ class Installation:
 
     def validate(self, kind: type[KubeObject], body: JsonObject) -> None:
         """Raise CommandError if the API server would reject the object."""
-        try:
+        with self.reporting_invalid(body["metadata"]["name"]):
             self.client.create_json(kind, body, self.namespace, dry_run=True)
+
+    @contextmanager
+    def reporting_invalid(self, name: str) -> Iterator[None]:
+        """Raise UsageError if the API server rejects a write of the object with this name."""
+        try:
+            yield
         except (InvalidError, ForbiddenError) as error:
             if isinstance(error, ForbiddenError) and not error.causes():
                 raise  # A missing permission. The webhook's rejections have causes.
             problems = "; ".join(f"{cause.field}: {cause.message}" for cause in error.causes() if "." in cause.field)
-            raise UsageError(f"{body['metadata']['name']} is invalid: {problems or error.message}") from error
+            raise UsageError(f"{name} is invalid: {problems or error.message}") from error
         except NotFoundError as error:
             raise UsageError(
                 f'namespace "{self.namespace}" not found. Set --namespace to the Helm value pools.namespace.'

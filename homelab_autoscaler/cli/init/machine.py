@@ -5,12 +5,17 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.lifecycle.jobs.command import driver_steps
+from homelab_autoscaler.power.request import PowerAction
+
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Collection, Iterator, Sequence
 
     from homelab_api.core import CoreNode
     from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.install.power_method import Operation
+    from homelab_autoscaler.power.request import DriverStep
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +48,13 @@ def machine_name(slot: Node) -> str:
 def probe_host(slot: Node) -> str:
     """Return the host of the slot's probe, or "" if it has none."""
     return slot.spec.probe.target.host if slot.spec.probe and slot.spec.probe.target else ""
+
+
+def driver_steps_of(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:
+    """Yield the slot's drivers with their operations. A slot that uses scripts has none."""
+    if slot.spec.power is not None:
+        yield from (("startup", step) for step in driver_steps(slot.spec.power, PowerAction.ON))
+        yield from (("shutdown", step) for step in driver_steps(slot.spec.power, PowerAction.OFF))
 
 
 def index_slots(slots: Sequence[Node], nodes: Collection[str]) -> dict[str, Node]:

@@ -12,14 +12,15 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.runtime import JsonPatch, MergePatch, PatchTestError
+from homelab_autoscaler.cli.yaml_files import merge
+from homelab_autoscaler.runtime import JsonPatch, PatchTestError
 from homelab_autoscaler.slot.power_test import PowerTest
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.cli.init.installation import Installation
 
-_LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
+LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _TOOL_BY_KEY: Final = {
     "kustomize.toolkit.fluxcd.io/name": "Flux",
     "helm.toolkit.fluxcd.io/name": "Flux",
@@ -29,16 +30,16 @@ _TOOL_BY_KEY: Final = {
 }
 
 
-def find_gitops_tool(slot: Node) -> str | None:
-    """Return the name of the GitOps tool that has applied the slot, or None."""
-    keys = slot.metadata.labels | slot.metadata.annotations
+def find_gitops_tool(obj: KubeObject) -> str | None:
+    """Return the name of the GitOps tool that has applied the object, or None."""
+    keys = obj.metadata.labels | obj.metadata.annotations
     return next((tool for key, tool in _TOOL_BY_KEY.items() if key in keys), None)
 
 
 def create_from_file(installation: Installation, kind: type[KubeObject], body: JsonObject) -> None:
     """Create a Group or slot. The machine of a slot, if it is running, stays on until its power test passes."""
     namespace, now = installation.namespace, installation.clock.now()
-    annotations = body["metadata"].get("annotations", {}) | {_LAST_APPLIED: json.dumps(body)}
+    annotations = body["metadata"].get("annotations", {}) | {LAST_APPLIED: json.dumps(body)}
     is_running = kind is Node and installation.needs_keeping_on(Node.from_json(body))
     if is_running:
         # One write creates the slot and requests its claim, so an interrupt cannot separate them.
@@ -56,12 +57,26 @@ def create_from_file(installation: Installation, kind: type[KubeObject], body: J
             installation.client.patch(Node, metadata["name"], namespace, JsonPatch(operations))
 
 
-def add_to_slot(installation: Installation, slot: Node, fields: JsonObject, *, is_in_file: bool) -> Node:
-    """Add fields to the spec of a slot in the cluster, and return the result."""
-    patch: JsonObject = {"spec": fields}
-    if is_in_file and (last_applied := slot.metadata.annotations.get(_LAST_APPLIED)):
-        # This lets `kubectl apply` remove the fields after the user deletes them from the file.
-        body = json.loads(last_applied)
-        body["spec"] |= fields
-        patch["metadata"] = {"annotations": {_LAST_APPLIED: json.dumps(body)}}
-    return installation.as_kubectl.patch(Node, slot.name, installation.namespace, MergePatch(patch))
+def last_applied(obj: KubeObject) -> JsonObject:
+    """Return the manifest that kubectl or `init` has last applied to the object, or {}."""
+    with suppress(ValueError):
+        if isinstance(body := json.loads(obj.metadata.annotations.get(LAST_APPLIED, "")), dict):
+            return body
+    return {}
+
+
+def patch_from_file(obj: KubeObject, body: JsonObject) -> JsonObject:
+    """Return the merge patch that applies a manifest. It removes the fields that the last applied one had."""
+    return merge(
+        _with_removals(body, last_applied(obj)), {"metadata": {"annotations": {LAST_APPLIED: json.dumps(body)}}}
+    )
+
+
+def _with_removals(body: JsonObject, previous: JsonObject) -> JsonObject:
+    patch: JsonObject = dict.fromkeys(previous) | body
+    for key, old in previous.items():
+        # Other field managers also write labels and annotations.
+        new = body.get(key, {} if key in {"labels", "annotations"} else None)
+        if isinstance(old, dict) and isinstance(new, dict):
+            patch[key] = _with_removals(new, old)
+    return patch

@@ -19,8 +19,10 @@ from homelab_autoscaler.views.demand import reported_trigger
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
+    from datetime import datetime
 
     from homelab_autoscaler.cli.init.installation import Installation
+    from homelab_autoscaler.demand.cluster import ClusterView
 
 _LONGHORN_ADVICE: Final = (
     "Longhorn is installed. A replica on a machine that is off leaves its volume degraded, so disable replica "
@@ -29,20 +31,32 @@ _LONGHORN_ADVICE: Final = (
 
 
 def preview_pods(installation: Installation, groups: Sequence[Group], slots: Sequence[Node]) -> Iterator[str]:
-    """Yield the lines to print for these new slots. `groups` are their pools, which need not exist yet."""
+    """Yield the lines to print for slots that join pools. `groups` are their pools, which need not exist yet."""
     yield from _describe_daemon_sets(installation, groups, slots)
     try:
         view = read_cluster_view(installation.client, None)
     except ApiError as error:
         yield f"Cannot show which pods keep the machines on: {error.message}"
         return
-    all_groups = {key_of(group): group for group in (*view.all(Group), *groups)}
-    view = view.replacing({Group: list(all_groups.values()), Node: [*view.all(Node), *slots]})
-    usage = Usage(view, reported_trigger(view.all(Group)), installation.clock.now())
+    usage = predict_usage(view, groups, slots, installation.clock.now())
+    view = usage.view
     for slot in slots:
         if (group := view.group_of(slot)) is not None and not group.uses_cluster_autoscaler:
             yield from map(sanitize_message, _describe_node(usage, slot))
-    if longhorn := next(filter(is_instance_manager, view.all(PodSummary)), None):
+    yield from describe_longhorn(view, slots)
+
+
+def predict_usage(view: ClusterView, groups: Sequence[Group], slots: Sequence[Node], now: datetime) -> Usage:
+    """Return which pods would need their machines after these Groups and slots are applied."""
+    all_groups = {key_of(group): group for group in (*view.all(Group), *groups)}
+    all_slots = {key_of(slot): slot for slot in (*view.all(Node), *slots)}
+    view = view.replacing({Group: list(all_groups.values()), Node: list(all_slots.values())})
+    return Usage(view, reported_trigger(view.all(Group)), now)
+
+
+def describe_longhorn(view: ClusterView, slots: Sequence[Node]) -> Iterator[str]:
+    """Yield how to move Longhorn's replicas off these machines, if Longhorn is installed."""
+    if slots and (longhorn := next(filter(is_instance_manager, view.all(PodSummary)), None)):
         yield _LONGHORN_ADVICE
         for slot in slots:
             yield f"  {eviction_command(longhorn.namespace, slot.spec.kubernetes_node_name)}"

@@ -1,26 +1,25 @@
-"""The steps of `init`: select nodes, define their slots, save them, prepare the machines, apply and test.
+"""The steps of `init`: select machines, define their slots, save them, prepare the machines, apply and test.
 
-Nothing is saved until every machine is defined and valid. Existing settings, Secrets and file contents are kept, so the
-command can be run again to add machines or their activity checks, to apply a file later or to repeat the test.
+Nothing is saved until every machine is defined and valid. Existing power settings and Secrets are kept, so the command
+can be run again to add or move machines, to apply a file later or to repeat the test.
 """
 
 from __future__ import annotations
 
-import os
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
 
 import typer
-from pydantic import ValidationError
 
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_api.v2alpha1.demand import WakeFor
-from homelab_api.v2alpha1.power import ActivityCheck, Sleep
+from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.init.activity_check import define_check, prepare_check
+from homelab_autoscaler.cli.init.activity_check import define_check
 from homelab_autoscaler.cli.init.answers import contradicts
 from homelab_autoscaler.cli.init.autoscaling import (
     Autoscaling,
@@ -29,12 +28,15 @@ from homelab_autoscaler.cli.init.autoscaling import (
     describe_power_off,
     wake_for,
 )
+from homelab_autoscaler.cli.init.changes import describe_differences, spec_of
+from homelab_autoscaler.cli.init.definitions import Definitions
 from homelab_autoscaler.cli.init.discovery import POLL_INTERVAL, lookup_slot
-from homelab_autoscaler.cli.init.machine import Machine, index_slots, machine_name
-from homelab_autoscaler.cli.init.ownership import add_to_slot, create_from_file, find_gitops_tool
+from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, machine_name
+from homelab_autoscaler.cli.init.ownership import create_from_file, find_gitops_tool
 from homelab_autoscaler.cli.init.preview import preview_pods
 from homelab_autoscaler.cli.init.selection import Selection
 from homelab_autoscaler.cli.init.settings import DeviceForm
+from homelab_autoscaler.cli.init.setup_script import find_hosts, set_up_hosts
 from homelab_autoscaler.cli.init.standalone import describe_machine
 from homelab_autoscaler.cli.init.verification import (
     check_access,
@@ -42,45 +44,50 @@ from homelab_autoscaler.cli.init.verification import (
     print_remaining_tests,
     print_test_commands,
 )
-from homelab_autoscaler.cli.init.watts import ask_watts
-from homelab_autoscaler.cli.yaml_files import add_to_spec, as_yaml, read_documents
+from homelab_autoscaler.cli.init.watts import ask_watts, check_watts_names
+from homelab_autoscaler.cli.yaml_files import as_yaml
 from homelab_autoscaler.install import machine_setup
 from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name, slot_with_spec
 from homelab_autoscaler.install.power_method import ACTIVITY_CHECK, NO_SHUTDOWN
-from homelab_autoscaler.lifecycle.jobs.command import driver_steps
-from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-    from pathlib import Path
+    from collections.abc import Mapping, Sequence
 
-    from homelab_api.meta import JsonObject, KubeObject
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.cli.init.changes import Change
     from homelab_autoscaler.cli.init.settings import Session
-    from homelab_autoscaler.install.power_method import Operation
-    from homelab_autoscaler.power.request import DriverStep
+
+DEFAULT_POOL: Final = "homelab"
 
 
 @dataclass(frozen=True, slots=True)
 class InitOptions:
-    """The flags of `init` that apply to the whole run.
+    """The flags of `init` that apply to the whole run. A flag that the user has not given is None.
 
     Attributes:
-        autoscaling: None if the user has not decided yet.
-        apply: None if the user has not decided yet.
-        activity_check: None if the user has not decided yet.
         watts: The idle watts by node name, where "" means all nodes.
-        repeated_flags: The flags with which another run finds the same pool and file.
     """
 
-    pool: str
-    file: Path
-    autoscaling: Autoscaling | None
-    apply: bool | None
-    activity_check: bool | None
-    print_secrets: bool
-    watts: Mapping[str, int]
-    repeated_flags: Sequence[str]
+    pool: str | None = None
+    file: Path | None = None
+    autoscaling: Autoscaling | None = None
+    apply: bool | None = None
+    activity_check: bool | None = None
+    print_secrets: bool = False
+    watts: Mapping[str, int] = field(default_factory=dict)
+
+    @property
+    def repeated_flags(self) -> list[str]:
+        """The flags with which another run continues this one."""
+        flags = [f"--{name}={value}" for name, value in (("pool", self.pool), ("file", self.file)) if value]
+        if self.activity_check is not None:
+            flags.append("--activity-check" if self.activity_check else "--no-activity-check")
+        return flags
+
+    def watts_of(self, machine: str) -> int | None:
+        """Return the value of `--watts` for a machine."""
+        return self.watts.get(machine) or self.watts.get("")
 
 
 class Init:
@@ -91,16 +98,10 @@ class Init:
         self._installation = session.installation
         self._terminal = session.terminal
         self._options = options
-        self._in_file = self._read_file()
-        self._to_write: list[JsonObject] = []
-        self._added_checks: dict[str, JsonObject] = {}
-        """The `spec.activityCheck` that this run adds, by slot name."""
-        in_cluster = [slot for slot in self._installation.slots if slot.namespace == self._installation.namespace]
-        self._applied = {slot.name for slot in in_cluster}
-        in_file = [Node.from_json(body) for body in self._in_file if body["kind"] == Node.resource.kind]
-        self._slots = index_slots([*in_file, *in_cluster], self._installation.nodes)
-        """The slots by machine name. The version in the cluster takes precedence."""
-        self._selection = Selection(session, self._slots, options.pool, options.file)
+        self._path = options.file or Path(f"{options.pool or DEFAULT_POOL}.yaml")
+        self._definitions = Definitions(self._installation, self._path)
+        self._slots = self._definitions.slots
+        self._selection = Selection(session, self._slots, options.pool or DEFAULT_POOL, self._path)
 
     def run(self, machines: Sequence[str], address: str = "") -> None:
         """Set up the named machines, the standalone machine at `address`, or the machines that the user selects.
@@ -108,93 +109,79 @@ class Init:
         Raises:
             CommandError: The input is incomplete or invalid, or a machine failed a test.
         """
+        terminal, definitions = self._terminal, self._definitions
         machines = self._selection.select(machines, address)
-        if name := min(self._options.watts.keys() - {"", *machines}, default=None):
-            raise UsageError(f'--watts: "{name}" is not a selected node. Use one of {", ".join(machines)}.')
-        new, file = self._selection.new, self._options.file
-        if new and not os.access(file if file.exists() else file.parent, os.W_OK):
-            raise UsageError(f"cannot write {file}. Check its directory, or choose another path with --file.")
-        self._define_group(list(new.values()))
-        slots = [self._new_slot(new[name]) if name in new else self._existing_slot(name) for name in machines]
-        slots = [self._with_check(slot) for slot in slots]
-        setup = self._setup_blocks(slots)
-        self._session.flags.check_all_used()
-        unapplied = [slot for slot in slots if slot.name not in self._applied]
+        slots = self._define_slots(machines)
+        unapplied = [slot for slot in slots if slot.name not in definitions.applied]
         self._check_adoption(unapplied)
+        changes = definitions.changes(slots)
+        to_prepare = [slot for slot in slots if not self._is_only_moved(slot)]
+        hosts = find_hosts(self._session, to_prepare)
+        self._session.flags.check_all_used()
 
-        self._terminal.print()
-        self._save_checks()
-        self._write_file()
+        terminal.print()
+        for line in definitions.save({slot.group for slot in slots}):
+            terminal.print(line)
         secrets_exist = self._save_secrets()
-        for block, hosts in setup.items():
-            self._terminal.print(f"\nPaste this into a shell on {', '.join(hosts)}:\n\n{block}")
-        if setup and self._terminal.is_interactive:
-            self._terminal.ask("\nPress Enter when you have done that", "")
-        self._terminal.print()
-        for slot in slots:
-            ip = self._selection.ips.get(slot.name, "")
-            for line in describe_machine(self._installation, slot, self._find_group(slot.group), ip):
-                self._terminal.print(line)
-
+        set_up_hosts(terminal, hosts)
+        terminal.print()
         again = self._installation.command("init", *machines, *self._options.repeated_flags)
-        self._apply_checks([slot for slot in slots if slot.name in self._applied & self._added_checks.keys()], again)
-        if unapplied and not self._apply(unapplied):
-            self._terminal.print(f"Not applied. Commit {self._options.file} to Git, or apply and test it with:")
-            self._terminal.print(f"  {again} --apply")
-            self._terminal.print(
-                "Warning: Slots that you apply from Git or with kubectl do not wait for a power test. Their machines "
-                "can be powered off before you know that they wake. Test each one right after you apply it:"
-            )
-            print_test_commands(self._session, unapplied)
+        if not self._apply(slots, changes, again):
             return
-        # Without a terminal, the user has had no chance to run the setup commands.
-        changed = [slot for slot in slots if slot.name not in self._applied or slot.name in self._added_checks]
-        may_be_unprepared = () if self._terminal.is_interactive else filter(_uses_ssh, changed)
+        # Without a terminal, the user has had no chance to run the setup script.
+        may_be_unprepared = () if terminal.is_interactive else filter(self._has_new_login, to_prepare)
         untested = [slot.name for slot in (may_be_unprepared if secrets_exist else slots)]
-        prepared = [slot for slot in slots if slot.name not in untested]
         if untested:
-            self._terminal.print("\nAfter the steps above, you can check access without powering anything off:")
-            self._terminal.print(f"  {self._installation.command('power', 'status', *untested)}")
+            terminal.print("\nAfter the steps above, you can check access without powering anything off:")
+            terminal.print(f"  {self._installation.command('power', 'status', *untested)}")
         try:
-            check_access(self._session, prepared, self._options.file, again)
-            offer_power_tests(self._session, prepared)
+            check_access(self._session, [slot for slot in to_prepare if slot.name not in untested], self._path, again)
+            offer_power_tests(self._session, [slot for slot in slots if slot.name not in untested])
         finally:
             print_remaining_tests(self._session, slots)
 
-    def _read_file(self) -> list[JsonObject]:
-        """Return the Groups and slots that the output file already has for the pools' namespace."""
-        file, namespace = self._options.file, self._installation.namespace
-        bodies = []
-        for location, body in read_documents([str(file)] if file.exists() else []):
-            kind = {Group.resource.kind: Group, Node.resource.kind: Node}.get(body.get("kind", ""))
-            if kind is None or body.get("apiVersion") != kind.resource.api_version:
-                raise UsageError(f"{location} is not a Group or a slot. Choose another file with --file.")
-            try:
-                if kind.from_json(body).namespace in {"", namespace}:
-                    bodies.append(body | {"metadata": body["metadata"] | {"namespace": namespace}})
-            except (ValidationError, KeyError) as error:
-                raise UsageError(f"{location} is invalid. Fix it, or choose another --file: {error}") from error
-        return bodies
+    def _define_slots(self, machines: Sequence[str]) -> list[Node]:
+        """Return the machines' slots as they will be after the file is applied."""
+        check_watts_names(self._options.watts, machines)
+        new, file = self._selection.new, self._definitions.file
+        if new:
+            file.check_writable()
+        pools = {name: self._pool_of(self._slots.get(name)) for name in machines}
+        for pool in dict.fromkeys(pools.values()):
+            self._define_group(pool, [name for name in machines if pools[name] == pool])
+        slots = [
+            self._with_check(self._new_slot(new[name], pool) if name in new else self._existing_slot(name, pool))
+            for name, pool in pools.items()
+        ]
+        if file.is_changed:
+            file.check_writable()
+        return slots
 
-    def _find_group(self, name: str) -> Group | None:
-        """Return the Group from the cluster, or else from the file."""
-        bodies = (body for body in (*self._in_file, *self._to_write) if body["kind"] == Group.resource.kind)
-        in_file = (Group.from_json(body) for body in bodies if body["metadata"]["name"] == name)
-        return self._installation.groups.get(name) or next(in_file, None)
+    def _pool_of(self, slot: Node | None) -> str:
+        """Return the pool of a machine with this slot: from `--pool`, the slot in the file, or the file's Group."""
+        definitions = self._definitions
+        if self._options.pool:
+            return self._options.pool
+        if slot is not None and definitions.is_in_file(slot):
+            return definitions.file.objects(Node)[slot.name].group or DEFAULT_POOL
+        default = (slot and slot.group) or DEFAULT_POOL
+        in_file = list(definitions.file.bodies(Group)) if self._options.file else []
+        if len(in_file) > 1 and default not in in_file:
+            raise UsageError(f"{self._path} has the pools {', '.join(in_file)}. Choose one with --pool.")
+        return in_file[0] if len(in_file) == 1 else default
 
-    def _define_group(self, new: Sequence[Machine]) -> None:
-        installation, pool, choice = self._installation, self._options.pool, self._options.autoscaling
-        nodes = [machine.node for machine in new if machine.node]
-        group = self._find_group(pool)
-        if group is None and new:
+    def _define_group(self, pool: str, machines: Sequence[str]) -> None:
+        installation, choice = self._installation, self._options.autoscaling
+        joining = [name for name in machines if name not in self._slots or self._slots[name].group != pool]
+        nodes = [installation.nodes[name] for name in joining if name in installation.nodes]
+        group = self._definitions.group(pool)
+        if group is None:
             choice = choice or (None if nodes else Autoscaling.WAKE_ON_DEMAND)
             choice = choice or choose_autoscaling(self._terminal, has_cluster_autoscaler=installation.has_autoscaler)
             body = group_manifest(pool, installation.namespace, nodes, choice.wake_for)
             installation.validate(Group, body)
-            self._to_write.append(body)
+            self._definitions.add_group(body)
             group = Group.from_json(body)
-        if group is None:
-            return
         if choice is not None and choice.wake_for is not wake_for(group):
             raise UsageError(
                 f'--autoscaling {choice}: pool "{pool}" already has other settings, and init does not overwrite them. '
@@ -209,7 +196,7 @@ class Init:
     def _check_adoption(self, unapplied: Sequence[Node]) -> None:
         """Raise UsageError if applying a slot would power its machine off."""
         for pool in sorted({slot.group for slot in unapplied}):
-            group = self._find_group(pool)
+            group = self._definitions.group(pool)
             if group is None or not group.spec.adopt_running_machines:
                 raise UsageError(
                     f'pool "{pool}" would power the new machines off, because it has no Group with '
@@ -219,8 +206,8 @@ class Init:
             if group.spec.max_size is not None and group.spec.max_size < size:
                 self._terminal.print(f"Pool {pool} has {size} machines. Raise its spec.maxSize to use all of them.")
 
-    def _new_slot(self, machine: Machine) -> Node:
-        installation, pool, node = self._installation, self._options.pool, machine.node
+    def _new_slot(self, machine: Machine, pool: str) -> Node:
+        installation, node = self._installation, machine.node
         name = slot_name(machine.name, {slot.name for slot in self._slots.values()})
         secrets = self._session.credentials.new
         secrets_before = set(secrets)
@@ -247,10 +234,9 @@ class Init:
             return body
 
         body = self._terminal.retry(define)
-        watts = self._options.watts
-        body["spec"]["watts"] = {"idle": watts.get(machine.name) or watts.get("") or ask_watts(self._terminal, node)}
-        self._to_write.append(body)
-        self._slots[machine.name] = Node.from_json(body)
+        body["spec"]["watts"] = {"idle": self._options.watts_of(machine.name) or ask_watts(self._terminal, node)}
+        self._definitions.add_slot(body)
+        self._slots[machine.name] = self._definitions.slot(name)
         return self._slots[machine.name]
 
     def _check_devices(self, slot: Node) -> None:
@@ -261,14 +247,16 @@ class Init:
                 f"with --set {machine_name(slot)}:DRIVER.FIELD=VALUE."
             )
 
-    def _existing_slot(self, name: str) -> Node:
+    def _existing_slot(self, name: str, pool: str) -> Node:
         """Return the machine's slot, and collect its missing Secrets. Raise UsageError if a flag contradicts it."""
-        slot, flags = self._slots[name], self._session.flags
-        self._terminal.print(f"Keeping the existing settings of {slot.name}")
-        watts = self._options.watts.get(name) or self._options.watts.get("")
-        if watts and (slot.spec.watts is None or slot.spec.watts.idle != watts):
-            self._terminal.print(f"Warning: --watts applies only to new machines. Edit spec.watts.idle of {slot.name}.")
-        steps = list(_steps(slot))
+        slot, flags, definitions = self._slots[name], self._session.flags, self._definitions
+        self._terminal.print(f"Keeping the existing power settings of {slot.name}")
+        definitions.check_same_name(slot)
+        definitions.assign_pool(slot, pool)
+        if watts := self._options.watts_of(name):
+            definitions.edit_slot(slot, ("spec", "watts", "idle"), watts)
+        slot = self._slots[name] = definitions.slot(slot.name)
+        steps = list(driver_steps_of(slot))
         method = flags.method(name)
         differs = method is not None and {method.on, method.off} - {NO_SHUTDOWN} != {step.driver for _, step in steps}
         differs |= method is not None and (method.off != NO_SHUTDOWN) != slot.spec.has_shutdown
@@ -284,104 +272,31 @@ class Init:
                 self._session.credentials.collect(secret_name, name, step.driver, operation, step.settings)
         return slot
 
-    def _is_slot(self, name: str, body: JsonObject) -> bool:
-        metadata = body.get("metadata", {})
-        is_in_namespace = metadata.get("namespace") in {None, "", self._installation.namespace}
-        return body["kind"] == Node.resource.kind and metadata.get("name") == name and is_in_namespace
-
-    def _find_spec(self, name: str, bodies: Sequence[JsonObject]) -> JsonObject:
-        """Return the `spec` of the slot among `bodies`, or an empty one."""
-        return next((body["spec"] for body in bodies if self._is_slot(name, body)), {})
-
     def _with_check(self, slot: Node) -> Node:
         """Return the slot with an activity check, if it should get one."""
         if slot.spec.activity_check or self._options.activity_check is False or not slot.spec.has_shutdown:
             return slot
         define = partial(define_check, self._session, slot, requested=bool(self._options.activity_check))
-        check = self._find_spec(slot.name, self._in_file).get(ACTIVITY_CHECK) or self._terminal.retry(define)
-        if check is None:
+        if (check := self._terminal.retry(define)) is None:
             return slot
-        self._added_checks[slot.name] = check
-        spec = slot.spec.model_copy(update={"activity_check": ActivityCheck.model_validate(check)})
-        return slot.model_copy(update={"spec": spec})
+        self._definitions.edit_slot(slot, ("spec", ACTIVITY_CHECK), check)
+        slot = self._definitions.slot(slot.name)
+        if slot.spec.activity_check is None:
+            raise CommandError("the cluster does not support spec.activityCheck. Upgrade the operator and its CRDs.")
+        return slot
 
-    def _save_checks(self) -> None:
-        """Add the checks to the slots' manifests. Print a check whose slot is defined elsewhere."""
-        file = self._options.file
-        for name, check in self._added_checks.items():
-            spec, fields = self._find_spec(name, [*self._in_file, *self._to_write]), {ACTIVITY_CHECK: check}
-            needs_edit = not spec.get(ACTIVITY_CHECK) and not self._find_spec(name, self._to_write)
-            spec.update(fields)
-            if not needs_edit:
-                continue
-            text = file.read_bytes().decode() if os.access(file, os.W_OK) else ""
-            if changed := add_to_spec(text, partial(self._is_slot, name), fields):
-                file.write_bytes(changed.encode())
-                self._terminal.print(f"Added the activity check of {name} to {file}.")
-            else:
-                self._terminal.print(f"Add this to the manifest of the slot {name}:\n{as_yaml([{'spec': fields}])}")
+    def _has_new_login(self, slot: Node) -> bool:
+        """Return whether the slot uses SSH, and is new or has other power settings or another check."""
+        current, check = self._definitions.applied.get(slot.name), slot.spec.activity_check
+        uses_ssh = bool(check and check.ssh) or any(step.driver == "ssh" for _, step in driver_steps_of(slot))
+        is_same = current is not None and (current.spec.power, current.spec.activity_check) == (slot.spec.power, check)
+        return uses_ssh and not is_same
 
-    def _apply_checks(self, slots: Sequence[Node], again: str) -> None:
-        """Add the checks to the slots that are in the cluster, if the user agrees."""
-        # Flux would remove an uncommitted check. Argo CD would not apply a committed one, and so never remove it.
-        for slot in slots:
-            if tool := find_gitops_tool(slot):
-                self._terminal.print(
-                    f"{tool} manages {slot.name}. Its activity check is not active until you commit it to Git."
-                )
-        slots = [slot for slot in slots if not find_gitops_tool(slot)]
-        if slots and not self._may_apply(f"the activity check of {', '.join(slot.name for slot in slots)}"):
-            self._terminal.print("The activity check is not active yet. Commit it to Git, or apply it with:")
-            self._terminal.print(f"  {again} --apply")
-            return
-        for slot in slots:
-            fields = {ACTIVITY_CHECK: self._added_checks[slot.name]}
-            is_in_file = bool(self._find_spec(slot.name, self._read_file()).get(ACTIVITY_CHECK))
-            if add_to_slot(self._installation, slot, fields, is_in_file=is_in_file).spec.activity_check is None:
-                raise CommandError(
-                    "the cluster does not support spec.activityCheck. Upgrade the operator and its CRDs."
-                )
-            self._terminal.print(f"Applied the activity check of {slot.name}. The machine stays on if the check fails.")
+    def _is_moved(self, slot: Node) -> bool:
+        return self._definitions.applied.get(slot.name, slot).group != slot.group
 
-    def _may_apply(self, what: str) -> bool:
-        decision = self._options.apply
-        return self._terminal.confirm(f"Apply {what} now?", default=True) if decision is None else decision
-
-    def _setup_blocks(self, slots: Sequence[Node]) -> dict[str, list[str]]:
-        """Return each block of setup commands with the hosts to run it on."""
-        commands: dict[str, dict[str, None]] = {}  # The inner dict is an ordered set.
-        for slot in slots:
-            steps = {step.driver: step for _, step in _steps(slot)}
-            for step in [step for _, step in _steps(slot) if step.driver == "ssh"]:
-                settings = step.settings
-                host = settings["host"] if settings.get("otherHost") else slot.name
-                key = self._session.credentials.public_key(settings["secretName"])
-                commands.setdefault(host, {})[machine_setup.ssh_commands(settings, key)] = None
-                restarts_kubelet = slot.spec.power and slot.spec.power.sleep is Sleep.RESTART and not slot.spec.probe
-                if restarts_kubelet and not settings.get("otherHost"):
-                    commands[host][machine_setup.RESTART_KUBELET_COMMANDS] = None
-            if check_commands := prepare_check(self._session, slot):
-                commands.setdefault(slot.name, {})[check_commands] = None
-            if "wakeOnLan" in steps and "talos" not in steps:  # Talos has no shell.
-                commands.setdefault(slot.name, {})[machine_setup.WAKE_ON_LAN_COMMANDS] = None
-        hosts_by_block: dict[str, list[str]] = {}
-        for host, parts in commands.items():
-            hosts_by_block.setdefault(machine_setup.as_root_block("".join(parts)), []).append(host)
-        return hosts_by_block
-
-    def _write_file(self) -> None:
-        if not self._to_write:
-            return
-        file = self._options.file
-        try:
-            existing = file.read_text(encoding="utf-8") if file.exists() else ""
-            with file.open("a", encoding="utf-8") as stream:
-                stream.write(("\n" if existing and not existing.endswith("\n") else "") + as_yaml(self._to_write))
-        except OSError as error:
-            raise CommandError(f"cannot write {file}: {error.strerror}. Choose another path with --file.") from error
-        self._terminal.print(
-            f"{'Added to' if existing else 'Wrote'} {file}. It has no credentials, so you can keep it in Git."
-        )
+    def _is_only_moved(self, slot: Node) -> bool:
+        return self._is_moved(slot) and not self._has_new_login(slot) and not self._session.credentials.new
 
     def _save_secrets(self) -> bool:
         """Create or print the new Secrets. Return whether all Secrets are in the cluster."""
@@ -397,25 +312,80 @@ class Init:
             )
         return True
 
-    def _apply(self, slots: Sequence[Node]) -> bool:
-        """Create the slots and their Groups if the user agrees, and wait until the machines are claimed."""
-        nodes = [slot for slot in slots if not slot.spec.probe]
-        groups = list(filter(None, map(self._find_group, sorted({slot.group for slot in nodes}))))
-        for group in groups:
-            self._terminal.print(describe_power_off(group, has_cluster_autoscaler=self._installation.has_autoscaler))
-        for line in preview_pods(self._installation, groups, nodes) if nodes else ():
-            self._terminal.print(line)
-        self._terminal.print("If init applies the file, each running machine stays on until its power test passes.")
-        if not self._may_apply(str(self._options.file)):
+    def _apply(self, slots: Sequence[Node], changes: Sequence[Change[Any]], again: str) -> bool:
+        """Show what the file changes in the cluster, and apply it if the user agrees. Return whether to continue."""
+        terminal = self._terminal
+        unapplied = [slot for slot in slots if slot.name not in self._definitions.applied]
+        self._describe(slots, changes)
+        for change in changes:
+            if tool := find_gitops_tool(change.current):
+                terminal.print(f"{tool} manages {change.current.name}. Commit the change to Git to apply it.")
+        # Flux would revert an uncommitted change. Argo CD would not apply a committed field, and so never remove it.
+        own_changes = [change for change in changes if not find_gitops_tool(change.current)]
+        own_pools = {slot.group for slot in slots if not find_gitops_tool(slot)}
+        new_pools = sorted(own_pools - self._installation.groups.keys())
+        if not (unapplied or own_changes or new_pools):
+            return not changes
+        if unapplied:
+            terminal.print("If init applies the file, each running machine stays on until its power test passes.")
+        # A pool's settings also affect its other machines, and two files may use the same name for different pools.
+        decision, default = self._options.apply, not any(isinstance(change.current, Group) for change in own_changes)
+        if not (terminal.confirm(f"Apply {self._path} now?", default=default) if decision is None else decision):
+            terminal.print(f"Not applied. Commit {self._path} to Git, or apply and test it with:\n  {again} --apply")
+            if unapplied:
+                terminal.print(
+                    "Warning: Slots that you apply from Git or with kubectl do not wait for a power test. Their "
+                    "machines can be powered off before you know that they wake. Test each one right after you apply "
+                    "it:"
+                )
+            print_test_commands(self._session, unapplied)
             return False
-        missing_groups = {slot.group for slot in slots} - self._installation.groups.keys()
-        needed: dict[type[KubeObject], set[str]] = {Group: missing_groups, Node: {slot.name for slot in slots}}
-        for kind, names in needed.items():
-            for body in (*self._in_file, *self._to_write):
-                if body["kind"] == kind.resource.kind and body["metadata"]["name"] in names:
-                    create_from_file(self._installation, kind, body)
-        self._wait_until_ready(slots)
+        self._write_to_cluster(new_pools, own_changes, unapplied)
         return True
+
+    def _write_to_cluster(
+        self, new_pools: Sequence[str], changes: Sequence[Change[Any]], unapplied: Sequence[Node]
+    ) -> None:
+        terminal, installation, definitions = self._terminal, self._installation, self._definitions
+        changed = [change.result for change in changes if isinstance(change.result, Node)]
+        for pool in new_pools:
+            create_from_file(installation, Group, definitions.file.bodies(Group)[pool])
+        for change in changes:
+            change.apply(installation)
+        for slot in unapplied:
+            create_from_file(installation, Node, definitions.file.bodies(Node)[slot.name])
+        for slot in changed:
+            terminal.print(
+                f"Moved {slot.name} to pool {slot.group}." if self._is_moved(slot) else f"Updated {slot.name}."
+            )
+        self._wait_until_ready(unapplied)
+
+    def _describe(self, slots: Sequence[Node], changes: Sequence[Change[Any]]) -> None:
+        """Print what applying the file does."""
+        installation, definitions, lines = self._installation, self._definitions, []
+        groups = {name: group for name in sorted({slot.group for slot in slots}) if (group := definitions.group(name))}
+        for change in changes:
+            noun = "pool" if isinstance(change.current, Group) else "slot"
+            lines += [f"Changes to the {noun} {change.current.name}:", *change.differences()]
+        for slot in filter(self._is_moved, slots):
+            old = installation.groups.get(previous := definitions.applied[slot.name].group)
+            lines.append(
+                f"{slot.name} moves from pool {previous} to {slot.group}, without a power cycle. Pods that select the "
+                "old pool no longer wake it."
+            )
+            if differences := [*describe_differences(spec_of(old) if old else {}, spec_of(groups[slot.group]))]:
+                lines += ["The pools differ in:", *differences]
+            if not (groups[slot.group].spec.wake_on_demand or installation.has_autoscaler):
+                lines.append(
+                    f"No pod wakes it in the new pool. To keep it on, run: {installation.command('claim', slot.name)}"
+                )
+        for slot in slots:
+            lines += describe_machine(installation, slot, groups[slot.group], self._selection.ips.get(slot.name, ""))
+        joining = [s for s in slots if not s.spec.probe and (s.name not in definitions.applied or self._is_moved(s))]
+        pools = [groups[name] for name in sorted({slot.group for slot in joining})]
+        lines += [describe_power_off(group, has_cluster_autoscaler=installation.has_autoscaler) for group in pools]
+        for line in (*lines, *(preview_pods(installation, pools, joining) if joining else ())):
+            self._terminal.print(line)
 
     def _wait_until_ready(self, slots: Sequence[Node]) -> None:
         client, clock, namespace = self._installation.client, self._installation.clock, self._installation.namespace
@@ -431,15 +401,3 @@ class Init:
                     )
                 clock.sleep(POLL_INTERVAL)
             self._terminal.print(f"Added {slot.name} to pool {slot.group}.")
-
-
-def _steps(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:
-    """Yield the slot's drivers with their operations. A slot that uses scripts has none."""
-    if slot.spec.power is not None:
-        yield from (("startup", step) for step in driver_steps(slot.spec.power, PowerAction.ON))
-        yield from (("shutdown", step) for step in driver_steps(slot.spec.power, PowerAction.OFF))
-
-
-def _uses_ssh(slot: Node) -> bool:
-    check = slot.spec.activity_check
-    return bool(check and check.ssh) or any(step.driver == "ssh" for _, step in _steps(slot))

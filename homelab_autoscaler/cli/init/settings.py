@@ -66,7 +66,7 @@ class DeviceForm:
             self._set(name, value)
         schema = driver_schema(self.driver)
         if self.driver == "wakeOnLan":
-            self._discover("mac", lambda: discovery.mac_address(self.session.installation, self.machine, self.values))
+            self._discover("mac", self._look_up_mac)
         elif self.driver == "ssh":
             self._fill_ssh()
         elif self.driver == "talos":
@@ -92,6 +92,10 @@ class DeviceForm:
             value = f"{'http' if DRIVERS[self.driver].relay else 'https'}://{value}"  # Smart plugs rarely support TLS.
         self.session.installation.validate_setting(self.driver, self.operation, name, value)
         self.values[name] = value
+
+    def _look_up_mac(self) -> str:
+        self.session.terminal.print("  Looking up the MAC address from the cluster.")
+        return discovery.mac_address(self.session.installation, self.machine, self.values)
 
     def _fill_secret(self, default_name: str) -> None:
         if "secretName" in driver_schema(self.driver)["required"]:

@@ -10,7 +10,7 @@ from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_autoscaler.cli.errors import UsageError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.cli.init.answers import Terminal
@@ -26,6 +26,12 @@ def parse_watts_flags(values: Iterable[str]) -> dict[str, int]:
         return {node: _parse_watts(watts) for node, _, watts in parts}
     except UsageError as error:
         raise UsageError(f"--watts: {error}") from error
+
+
+def check_watts_names(watts: Iterable[str], machines: Sequence[str]) -> None:
+    """Raise UsageError if `--watts` names another machine."""
+    if name := min({*watts} - {"", *machines}, default=None):
+        raise UsageError(f'--watts: "{name}" is not a selected node. Use one of {", ".join(machines)}.')
 
 
 def _parse_watts(text: str) -> int:

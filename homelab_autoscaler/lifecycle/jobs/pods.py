@@ -176,18 +176,21 @@ class JobPodInspector:
 
         Pods are not watched, so the caller has to poll. A problem is also remembered for `last_problem`.
         """
-        if job.status.ready or not job.status.active:  # The pod is already running, or there is none.
+        if job.status.ready or not (job.status.active or _has_no_pod_yet(job)):
             return "", None
         # Delay the first check. Most pods are running by then, so they never have to be listed.
         first_check_at = job_timeout_start(job, now) + self.pod_timeout / _FIRST_POLL_DIVISOR
         if now < first_check_at:
             return "", first_check_at
-        pod = next((pod for pod in self._list_pods(job) if not pod.deleting), None)
-        if pod is None or pod.ended or pod.status.phase == "Running":
-            return "", None
-        problem = problem_from_status(pod)
-        if not problem and not _has_started(pod):
-            problem = problem_from_events(self._list_events(pod))
+        if job.status.active:
+            pod = next((pod for pod in self._list_pods(job) if not pod.deleting), None)
+            if pod is None or pod.ended or pod.status.phase == "Running":
+                return "", None
+            problem = problem_from_status(pod)
+            if not problem and not _has_started(pod):
+                problem = problem_from_events(self._list_events(pod))
+        else:
+            problem = self._pod_denial_message(job)
         if not problem:
             return "", now + self.pod_timeout / _STARTING_POLL_DIVISOR
         with self._lock:

@@ -273,9 +273,16 @@ class Client:
         return updated
 
     def patch(
-        self, kind: type[T], name: str, namespace: str | None, patch: Patch, *, subresource: str | None = None
+        self,
+        kind: type[T],
+        name: str,
+        namespace: str | None,
+        patch: Patch,
+        *,
+        subresource: str | None = None,
+        dry_run: bool = False,
     ) -> T:
-        """Patch an object and return the result.
+        """Patch an object and return the result. A dry run stores nothing.
 
         Raises:
             NotFoundError: The object does not exist. An `ApplyPatch` creates it instead.
@@ -290,8 +297,10 @@ class Client:
             if manager is None:
                 raise ValueError("server-side apply needs a field manager: set one on the ApplyPatch or the Client")
             target = with_query(path, {"fieldManager": manager, "force": patch.force or None})
+        if dry_run:
+            target += f"{'&' if '?' in target else '?'}dryRun=All"
         body = self._request_json(
-            RequestInfo("patch", kind, namespace or "", name, subresource or ""),
+            RequestInfo("patch", kind, namespace or "", name, subresource or "", dry_run=dry_run),
             "PATCH",
             target,
             body=patch.body,
@@ -299,7 +308,8 @@ class Client:
             repeatable=patch.repeatable,
         )
         patched = self._decode(kind, body)
-        self._notify_object_written(kind, patched)
+        if not dry_run:
+            self._notify_object_written(kind, patched)
         return patched
 
     def patch_status(self, current: T, status: JsonObject, *, resource_version: str | None = None) -> T:

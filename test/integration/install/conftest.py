@@ -1,5 +1,6 @@
 import pytest
 from installed.cluster import InstalledCluster
+from installed.init_lab import Lab
 
 from homelab_api import names
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
@@ -42,3 +43,16 @@ def user_client(installed):
         "create", "rolebinding", "reclaims", f"--namespace={POOLS_NAMESPACE}", "--user=person", "--role=reclaims"
     )
     return installed.client_for("person")
+
+
+@pytest.fixture(scope="module")
+def operator_for_init(installed):
+    with installed.manager("--wake-on-lan", "--probe-after=0", "--allowed-probe=127.0.0.0/8"):
+        yield installed
+
+
+@pytest.fixture
+def lab(operator_for_init, tmp_path):
+    lab = Lab(operator_for_init, tmp_path)
+    yield lab
+    lab.remove_machines_without_slot()

@@ -5,8 +5,6 @@ import json
 import re
 import socket
 import ssl
-import subprocess
-import sys
 
 import asyncssh
 import pytest
@@ -14,100 +12,19 @@ import yaml
 from devices.ipmi import IpmiBmc
 from devices.openssh import FreshMachine, OpenSshMachine
 from devices.sushy import SushyBmc
-from devices.talos import TalosMachine
 from driver_pages import yaml_documents
-from installed.cluster import OPERATOR_NAMESPACE, ROOT, InstalledCluster
-from terminal import run_in_terminal
+from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
+from installed.init_lab import NO_CHECK, PASTE, Lab, plug_flags
 from web_site import WebClient, serve_with_sign_in
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod, Secret
 from homelab_api.core.scheduling import DaemonSetManifest
 from homelab_api.driver_catalog import DRIVERS
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
+from homelab_api.v2alpha1 import Group, Node, SlotPower
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE
 
 pytestmark = pytest.mark.timeout(400)
-
-COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli", "init"]
-NO_CHECK = "--no-activity-check"
-
-
-class Lab:
-    """A working directory, and running machines whose names are unique to one test."""
-
-    def __init__(self, cluster, folder):
-        self.cluster = cluster
-        self.folder = folder
-        self.pool = f"p{hashlib.sha256(folder.name.encode()).hexdigest()[:6]}"
-        self.file = folder / f"{self.pool}.yaml"
-        self._machines = set()
-        self._command = [*COMMAND, f"--kubeconfig={cluster.kubeconfig}", f"--pool={self.pool}"]
-
-    def machine(self, suffix):
-        name = f"{self.pool}-{suffix}"
-        self.bmc_url = self.cluster.machine_without_slot(name)
-        self.cluster.pool().until("the node is Ready", lambda: self.cluster.pool().is_node_ready(name))
-        self._machines.add(name)
-        return name
-
-    def remove_machines_without_slot(self):
-        """Their heartbeats would slow down the shared cluster."""
-        for name in self._machines - self.names(Node):
-            self.cluster.on_machine(name, lambda machine: machine.cut_power())
-            self.cluster.client.delete(CoreNode, name)
-            self._machines.remove(name)
-
-    def device(self, kind, suffix=""):
-        folder = self.folder / f"{kind.driver}{suffix}"
-        folder.mkdir()
-        device = kind(folder)
-        device.machine.on = True
-        return device
-
-    def init(self, *arguments, code=0, stdin=""):
-        command = [*self._command, *arguments]
-        done = subprocess.run(command, cwd=self.folder, input=stdin, capture_output=True, text=True, check=False)
-        assert done.returncode == code, done.stdout + done.stderr
-        return done
-
-    def doctor(self):
-        command = [*COMMAND[:-1], "doctor", "--no-probe", "--output=json", f"--kubeconfig={self.cluster.kubeconfig}"]
-        return json.loads(subprocess.run(command, capture_output=True, text=True, check=False).stdout)
-
-    def init_in_terminal(self, *dialogue, flags=()):
-        return run_in_terminal([*self._command, *flags], dialogue, cwd=self.folder)
-
-    def talosconfig(self, role):
-        (self.folder / role).write_text(TalosMachine(self.folder, role=role).talosconfig())
-        return role
-
-    def slots_in_file(self):
-        bodies = yaml.safe_load_all(self.file.read_text())
-        return {body["metadata"]["name"]: body["spec"] for body in bodies if body["kind"] == "Node"}
-
-    def group_in_file(self):
-        return next(body["spec"] for body in yaml.safe_load_all(self.file.read_text()) if body["kind"] == "Group")
-
-    def claim_sources(self):
-        claims = self.cluster.client.list(NodeClaim, POOLS_NAMESPACE).items
-        return {c.slot_name: c.spec.request.call for c in claims if c.wants_machine and self.pool in c.slot_name}
-
-    def names(self, kind):
-        return {obj.name for obj in self.cluster.client.list(kind, POOLS_NAMESPACE).items if self.pool in obj.name}
-
-
-@pytest.fixture(scope="module")
-def operator(installed):
-    with installed.manager("--wake-on-lan", "--probe-after=0", "--allowed-probe=127.0.0.0/8"):
-        yield installed
-
-
-@pytest.fixture
-def lab(operator, tmp_path):
-    lab = Lab(operator, tmp_path)
-    yield lab
-    lab.remove_machines_without_slot()
 
 
 def ipmi_flags(bmc):
@@ -379,7 +296,7 @@ def test_suspend_gets_the_field_the_sudo_rule_and_the_unit(lab, command):
     flags = [*variant_flags(lab, 90, *VARIANTS[0]), "--autoscaling=none", "--no-apply", "--watts=20"]
     if command:
         flags.append(f"--set=ssh.command={command}")
-    first = lab.init(*flags).stdout if command else lab.init_in_terminal(("Suspend", "y"), ("Press", ""), flags=flags)
+    first = lab.init(*flags).stdout if command else lab.init_in_terminal(("Suspend", "y"), *PASTE, flags=flags)
 
     power = lab.slots_in_file()[f"{lab.pool}-90"]["power"]
     assert (power.get("sleep"), power["shutdown"]["ssh"]["command"]) == ("restart", "sudo -n systemctl suspend")
@@ -420,7 +337,7 @@ def test_later_run_adds_the_activity_check_to_the_file_and_then_to_the_cluster(l
     elsewhere = lab.init(node, "--file=other.yaml", "--no-apply", "--print-secrets")
     assert yaml.safe_load(elsewhere.stdout)["metadata"]["name"] == f"{lab.pool}-activity-check"
     assert "spec:\n  activityCheck:" in elsewhere.stderr
-    assert "not active yet" in lab.init(node, "--set=activityCheck.user=asks").stdout
+    assert "Not applied" in lab.init(node, "--set=activityCheck.user=asks").stdout
     assert spec() == before
 
     assert "user=asks" in lab.init(node, "--apply").stdout
@@ -453,7 +370,7 @@ def test_activity_check_needs_its_own_key_and_a_confirmation_to_share_the_user(l
     assert not lab.file.exists()
 
     flags.append("--set=activityCheck.user=autoscaler")
-    lab.init_in_terminal(("Suspend", "n"), ("Share the user", "y"), ("Press", ""), flags=flags)
+    lab.init_in_terminal(("Suspend", "n"), ("Share the user", "y"), *PASTE, flags=flags)
     assert lab.slots_in_file()[f"{lab.pool}-92"]["activityCheck"]["ssh"]["allowSharedUser"]
 
 
@@ -468,10 +385,6 @@ def test_machine_with_another_driver_gets_the_activity_check_on_request(lab):
     assert re.findall("(?m)^user=(.*)", output) == ["homelab-check"]
     check = lab.cluster.client.get(Node, node, POOLS_NAMESPACE).spec.activity_check
     assert check.ssh["hostKey"] in sshd.settings()["hostKey"]
-
-
-def plug_flags(address):
-    return ["--power=plug", "--set=plug.kind=shelly", f"--set=plug.address={address}", "--set=plug.cutRunning=true"]
 
 
 @pytest.mark.exhaustive
@@ -614,7 +527,7 @@ def test_incomplete_installation_is_reported_with_the_fix(tmp_path):
         with cluster.manager():
             assert "--set wakeOnLan.enabled=true" in lab.init(*flags, code=1).stderr
         cluster.kubectl("delete", "crd", "nodes.infra.homecluster.dev")
-        assert "helm install" in lab.init(*flags, code=1).stderr
+        assert "the operator is not installed" in lab.init(*flags, code=1).stderr
 
 
 @pytest.mark.exhaustive
@@ -641,23 +554,6 @@ def test_standalone_machine_is_written_for_git_then_applied_and_kept_on(lab):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.partners
-@pytest.mark.parametrize(("page", "host"), [("hypervisor", "127.0.81.4"), ("ollama-standalone", "127.0.81.5")])
-def test_command_on_use_case_page_adds_the_slot_to_the_example(lab, page, host):
-    command = re.search("homelab-autoscaler init (.+)", (ROOT / f"docs/use-cases/{page}.md").read_text())[1]
-    name, *_, file = command.split()
-    example = yaml.safe_load_all((ROOT / file).read_text())
-    lab.file.write_text(yaml.safe_dump_all(body for body in example if body["metadata"]["name"] != name))
-    with lab.device(FreshMachine) as sshd, socket.create_server((host, 0)) as service:
-        flags = command.replace(file, str(lab.file)).replace("ADDRESS", f"{host}:{service.getsockname()[1]}").split()
-        settings = [f"wakeOnLan.mac=52:54:00:81:00:0{host[-1]}", "ssh.host=localhost", f"ssh.port={sshd.port}"]
-        output = lab.init(*flags, "--power=wol+ssh", *(f"--set={text}" for text in settings), "--apply").stdout
-    assert f"keeps {name} on until its power test passes" in output
-    assert "activityCheck" in lab.slots_in_file()[name]
-    assert "vm-1" not in {slot.name for slot in lab.cluster.client.list(Node, POOLS_NAMESPACE).items}
-
-
-@pytest.mark.exhaustive
 def test_dialogue_adds_a_machine_that_is_only_woken(lab):
     name, node = f"{lab.pool}-mac", lab.machine("node")
     with socket.create_server(("127.0.81.2", 0)) as service:
@@ -667,7 +563,7 @@ def test_dialogue_adds_a_machine_that_is_only_woken(lab):
             ("Name of the machine", name),
             ("Number", "wol+none"),
             ("Watts", ""),
-            ("Press Enter", ""),
+            *PASTE,
             ("Apply", ""),
             flags=["--set=wakeOnLan.mac=52:54:00:81:00:02"],
         )

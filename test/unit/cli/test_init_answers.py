@@ -11,7 +11,7 @@ from homelab_autoscaler.cli.init.answers import Terminal, convert
 from homelab_autoscaler.cli.init.machine import index_slots
 from homelab_autoscaler.cli.init.settings import DeviceForm, Session
 from homelab_autoscaler.cli.init.standalone import parse_address
-from homelab_autoscaler.cli.yaml_files import add_to_spec
+from homelab_autoscaler.cli.yaml_files import set_field
 
 
 def test_state_values_stay_text_without_quotes():
@@ -34,16 +34,17 @@ def test_invalid_answer_repeats_only_its_question(monkeypatch, capsys):
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("kind: A\nspec: # x\n\n # y\n    a: 1\n---\n", "kind: A\nspec: # x\n    b: 2\n\n # y\n    a: 1\n---\n"),
+        ("spec: # x\n\n # y\n    a: 1\n", "spec: # x\n    b: 2\n\n # y\n    a: 1\n"),
         ("spec:\r\n  a: 1\r\nkind: A", "spec:\r\n  b: 2\r\n  a: 1\r\nkind: A"),
-        ("kind: A\nspec: {a: 1}\n---\nkind: B\nspec:\n  a: 1\n", None),
-        ("kind: A\nspec:\n  {a: 1}\n", None),
-        ("kind: A\nspec:\n  b: null\n", None),
-        ("kind: B\nspec:\n  a: 1\n", None),
+        ("---\nspec: {a: 1}  # x\n", '---\nspec: {"b": 2, a: 1}  # x\n'),
+        ('{"spec": {}}', '{"spec": {"b": 2}}'),
+        ("spec:\n  b: '1'  # x\n", "spec:\n  b: 2  # x\n"),
+        ("other: &x {a: 1}\nspec: *x\n", None),
+        ("kind: List\nitems:\n- spec: {a: 1}\n", None),
     ],
 )
-def test_field_is_added_to_a_file_only_if_nothing_else_changes(text, expected):
-    assert add_to_spec(text, lambda body: body["kind"] == "A", {"b": 2}) == expected
+def test_field_is_set_in_a_file_only_if_nothing_else_changes(text, expected):
+    assert set_field(text, ("spec", "b"), 2) == expected
 
 
 @pytest.mark.parametrize(

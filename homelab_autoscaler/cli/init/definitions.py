@@ -1,0 +1,183 @@
+"""The pools and slots of one run of `init`, as the file and the cluster define them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.cli.init.changes import Change, spec_of
+from homelab_autoscaler.cli.init.machine import index_slots
+from homelab_autoscaler.cli.init.ownership import last_applied, patch_from_file
+from homelab_autoscaler.cli.init.pool_file import PoolFile
+from homelab_autoscaler.cli.init.samples import is_sample, use_case_settings
+from homelab_autoscaler.cli.yaml_files import as_yaml, merge, nest
+from homelab_autoscaler.install.pool import slot_with_spec
+from homelab_autoscaler.slot.freeze import find_active_freeze
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.cli.init.installation import Installation
+
+
+class Definitions:
+    """Collects edits to the file, and predicts their effect on the cluster. Only `save` writes.
+
+    Attributes:
+        applied: The slots in the cluster, by slot name.
+        slots: The slots of the cluster and the file, except samples, by machine name.
+    """
+
+    def __init__(self, installation: Installation, path: Path) -> None:
+        self._installation = installation
+        self.file = PoolFile(path, installation.namespace)
+        self.applied = {slot.name: slot for slot in installation.slots if slot.namespace == installation.namespace}
+        in_file, nodes = self.file.objects(Node), installation.nodes
+        self._samples = {name: slot for name, slot in in_file.items() if is_sample(slot, nodes.values())}
+        own = [slot for name, slot in in_file.items() if name not in self._samples]
+        self.slots = index_slots([*own, *self.applied.values()], nodes)
+        self._edits_elsewhere: dict[str, JsonObject] = {}
+        """The new fields of slots that another file defines, by slot name."""
+        self._previous_files: dict[Path, PoolFile] = {}
+        self._notes: list[str] = []
+
+    def is_in_file(self, slot: Node) -> bool:
+        """Return whether the file defines the slot."""
+        return slot.name in self.file.bodies(Node) and slot.name not in self._samples
+
+    def check_same_name(self, slot: Node) -> None:
+        """Raise UsageError if the file has another slot for the slot's node."""
+        for other in self.file.objects(Node).values():
+            node = other.spec.kubernetes_node_name
+            if node and node == slot.spec.kubernetes_node_name and other.name not in {slot.name, *self._samples}:
+                raise UsageError(
+                    f"{self.file.path} has the slot {other.name} for the node {node}, which already has the slot "
+                    f"{slot.name}. Set metadata.name to {slot.name} in the file, or remove that slot from the file."
+                )
+
+    def group(self, name: str) -> Group | None:
+        """Return the Group as it will be after the file is applied."""
+        change = self._group_change(name)
+        return change.result if change else self.file.objects(Group).get(name)
+
+    def slot(self, name: str) -> Node:
+        """Return the slot as it will be after the file is applied."""
+        return self._slot_change(name).result if name in self.applied else self.file.objects(Node)[name]
+
+    def changes(self, slots: Sequence[Node]) -> list[Change[Any]]:
+        """Return what applying the file changes in these slots and their Groups, apart from creating them."""
+        changes: list[Change[Any] | None] = [*map(self._group_change, sorted({slot.group for slot in slots}))]
+        changes += [self._slot_change(slot.name) for slot in slots if slot.name in self.applied]
+        return [change for change in changes if change and change.differences()]
+
+    def add_group(self, body: JsonObject) -> None:
+        """Add a Group to the file."""
+        self.file.append(as_yaml([body]))
+
+    def add_slot(self, body: JsonObject) -> None:
+        """Add a new slot to the file, in place of a sample."""
+        self._add_slot(Node.from_json(body), body["metadata"]["labels"][names.LABEL_GROUP], as_yaml([body]))
+
+    def edit_slot(self, slot: Node, path: Sequence[str], value: object) -> None:
+        """Set a field of a slot."""
+        if self.is_in_file(slot):
+            self.file.set_slot_field(slot.name, path, value)
+        else:
+            self._edits_elsewhere[slot.name] = merge(self._edits_elsewhere.get(slot.name, {}), nest(path, value))
+
+    def assign_pool(self, slot: Node, pool: str) -> None:
+        """Put an existing slot into a pool. If that is a move, or the pool has a sample, the file gets the slot."""
+        current = self.applied.get(slot.name)
+        is_move = current is not None and current.group != pool
+        if current is not None and is_move:
+            group = self._installation.groups.get(current.group)
+            if freeze := find_active_freeze(group, self._installation.clock.now()):
+                raise UsageError(f"cannot move {slot.name} out of a frozen pool: {freeze.message}")
+        if current is not None and (is_move or self._find_sample(current, pool)):
+            text = self._take_from_previous_file(current)
+            if not self.is_in_file(slot):
+                self._add_slot(current, pool, text or as_yaml([_manifest_of(current)]))
+        if self.is_in_file(slot) and (in_file := self.file.objects(Node)[slot.name]).group != pool:
+            keys = in_file.metadata.labels.keys() & {names.LABEL_GROUP, names.LABEL_SHORT_GROUP}
+            for key in keys or [names.LABEL_GROUP]:
+                self.edit_slot(slot, ("metadata", "labels", key), pool)
+
+    def save(self, pools: Iterable[str]) -> list[str]:
+        """Write the files without the remaining samples of `pools`. Return the lines to print. Raises CommandError."""
+        file, lines = self.file, []
+        if file.is_changed:
+            for sample in [sample for sample in self._samples.values() if sample.group in pools]:
+                file.remove_slot(sample.name)
+                self._notes.append(f"Removed the sample slot {sample.name}.")
+            verb = "Updated" if file.path.exists() else "Wrote"
+            file.save()
+            lines.append(f"{verb} {file.path}. It has no credentials, so you can keep it in Git.")
+        for previous in self._previous_files.values():
+            previous.save()
+        for name, fields in self._edits_elsewhere.items():
+            self._notes.append(f"{file.path} does not define {name}. Add this to its manifest:\n{as_yaml([fields])}")
+        return lines + self._notes
+
+    def _add_slot(self, slot: Node, pool: str, text: str) -> None:
+        sample = self._find_sample(slot, pool)
+        settings = use_case_settings(self.file.bodies(Node)[sample.name], slot) if sample else {}
+        for name in self._samples.keys() & {slot.name, sample and sample.name}:
+            del self._samples[name]
+            self.file.remove_slot(name)
+            kept = f", and takes over its {', '.join(path[-1] for path in settings)}" if settings else ""
+            self._notes.append(f"{slot.name} replaces the sample slot {name}{kept}.")
+        self.file.append(text)
+        for path, value in settings.items():
+            self.file.set_slot_field(slot.name, path, value)
+
+    def _find_sample(self, slot: Node, pool: str) -> Node | None:
+        is_standalone = slot.spec.probe is not None
+        samples = [s for s in self._samples.values() if s.group == pool and (s.spec.probe is not None) == is_standalone]
+        return min(samples, key=lambda sample: sample.name != slot.name, default=None)
+
+    def _take_from_previous_file(self, slot: Node) -> str:
+        """Remove the slot from the default file of its current pool, and return its text, or "" if it is not there."""
+        path = Path(f"{slot.group}.yaml")
+        if path.resolve() != self.file.path.resolve():
+            try:
+                previous = self._previous_files.get(path) or PoolFile(path, slot.namespace)
+                if slot.name in previous.bodies(Node):
+                    previous.check_writable()
+                    text = previous.remove_slot(slot.name)
+                    self._previous_files[path] = previous
+                    self._notes.append(f"Removed the slot {slot.name} from {path}.")
+                    return text
+            except UsageError:
+                pass  # The file has another purpose, so the note below applies.
+        if not self.is_in_file(slot):
+            self._notes.append(
+                f"Remove the slot {slot.name} from the file that has defined it so far. With GitOps, change both files "
+                "in one commit."
+            )
+        return ""
+
+    def _group_change(self, name: str) -> Change[Group] | None:
+        current, body = self._installation.groups.get(name), self.file.bodies(Group).get(name)
+        if current is None:
+            return None
+        return Change.preview(self._installation, current, patch_from_file(current, body) if body else {})
+
+    def _slot_change(self, name: str) -> Change[Node]:
+        current, patch = self.applied[name], self._edits_elsewhere.get(name, {})
+        if self.is_in_file(current):
+            patch = patch_from_file(current, self.file.bodies(Node)[name])
+        return Change.preview(self._installation, current, patch)
+
+
+def _manifest_of(slot: Node) -> JsonObject:
+    """Return a manifest for a slot in the cluster, without the labels and annotations that programs have added."""
+    body, applied = slot_with_spec(slot.name, slot.group, slot.namespace, spec_of(slot)), last_applied(slot)
+    for section, current in (("labels", slot.metadata.labels), ("annotations", slot.metadata.annotations)):
+        keys = {*applied.get("metadata", {}).get(section, ()), names.LABEL_SHORT_GROUP}
+        if own := {key: value for key, value in current.items() if key in keys}:
+            body = merge(body, {"metadata": {section: own}})
+    return body

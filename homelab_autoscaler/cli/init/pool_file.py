@@ -1,0 +1,106 @@
+"""The YAML file in which `init` defines pools and slots. An edit keeps all other text, including comments."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from pydantic import ValidationError
+
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.yaml_files import as_yaml, nest, parse_document, read_documents, set_field, split_documents
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
+
+    from homelab_api.meta import JsonObject
+
+T = TypeVar("T", Group, Node)
+_KINDS: Final[dict[str, type[Group | Node]]] = {Group.resource.kind: Group, Node.resource.kind: Node}
+
+
+class PoolFile:
+    """The Groups and slots that a file has for the pools' namespace. Edits stay in memory until `save`.
+
+    Raises:
+        UsageError: The file exists, but has other objects or invalid ones.
+    """
+
+    def __init__(self, path: Path, namespace: str) -> None:
+        self.path = path
+        self._namespace = namespace
+        for location, body in read_documents([str(path)] if path.exists() else []):
+            kind = _KINDS.get(body.get("kind", ""))
+            if kind is None or body.get("apiVersion") != kind.resource.api_version:
+                raise UsageError(f"{location} is not a Group or a slot. Choose another file with --file.")
+            try:
+                kind.from_json(body | {"metadata": {"name": body["metadata"]["name"]} | body["metadata"]})
+            except (ValidationError, KeyError, TypeError) as error:
+                raise UsageError(f"{location} is invalid. Fix it, or choose another --file: {error}") from error
+        self._saved = path.read_bytes().decode() if path.exists() else ""
+        self._documents = split_documents(self._saved)
+
+    @property
+    def is_changed(self) -> bool:
+        """Whether there are edits to save."""
+        return "".join(self._documents) != self._saved
+
+    def bodies(self, kind: type[T]) -> dict[str, JsonObject]:
+        """Return the manifests of a kind, by name."""
+        return {name: body for text in self._documents for name, body in self._parse(text, kind).items()}
+
+    def objects(self, kind: type[T]) -> dict[str, T]:
+        """Return the objects of a kind, by name."""
+        return {name: kind.from_json(body) for name, body in self.bodies(kind).items()}
+
+    def append(self, text: str) -> None:
+        """Add a document."""
+        if self._documents and not self._documents[-1].endswith("\n"):
+            self._documents[-1] += "\n"
+        self._documents.append(text if text.startswith("---") else f"---\n{text}")
+
+    def remove_slot(self, name: str) -> str:
+        """Remove a slot's document and return its text. Raises UsageError if the slot is in a list."""
+        index = self._index(name)
+        if re.search(r"(?m)^\W*items\W*:", self._documents[index]):
+            raise UsageError(f"cannot remove the slot {name} from the list in {self.path}. Remove it manually.")
+        return self._documents.pop(index)
+
+    def set_slot_field(self, name: str, path: Sequence[str], value: Any) -> None:
+        """Set one field of a slot. Raises UsageError if that would change other text."""
+        index = self._index(name)
+        if (changed := set_field(self._documents[index], path, value)) is None:
+            raise UsageError(
+                f"cannot edit the slot {name} in {self.path} without changing its style. Add this to the slot, and run "
+                f"the command again:\n{as_yaml([nest(path, value)])}"
+            )
+        self._documents[index] = changed
+
+    def check_writable(self) -> None:
+        """Raise UsageError if `save` would be denied."""
+        if not os.access(self.path if self.path.exists() else self.path.parent, os.W_OK):
+            raise UsageError(f"cannot write {self.path}. Check its directory, or choose another path with --file.")
+
+    def save(self) -> None:
+        """Write the file. Raises CommandError."""
+        text = "".join(self._documents)
+        try:
+            self.path.write_bytes(text.encode())
+        except OSError as error:
+            raise CommandError(
+                f"cannot write {self.path}: {error.strerror}. Choose another path with --file."
+            ) from error
+        self._saved = text
+
+    def _index(self, name: str) -> int:
+        return next(index for index, text in enumerate(self._documents) if name in self._parse(text, Node))
+
+    def _parse(self, text: str, kind: type[T]) -> dict[str, JsonObject]:
+        return {
+            body["metadata"]["name"]: body | {"metadata": body["metadata"] | {"namespace": self._namespace}}
+            for body in parse_document(text)
+            if body["kind"] == kind.resource.kind and body["metadata"].get("namespace") in {None, "", self._namespace}
+        }

@@ -1,0 +1,87 @@
+"""Runs the `init` command against an installed operator."""
+
+import hashlib
+import json
+import subprocess
+import sys
+
+import yaml
+from devices.talos import TalosMachine
+from terminal import run_in_terminal
+
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+
+COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli", "init"]
+NO_CHECK = "--no-activity-check"
+PASTE = (("Run it on", "n"), ("Press Enter", ""))
+
+
+class Lab:
+    """A working directory, and running machines whose names are unique to one test."""
+
+    def __init__(self, cluster, folder):
+        self.cluster = cluster
+        self.folder = folder
+        self.pool = f"p{hashlib.sha256(folder.name.encode()).hexdigest()[:6]}"
+        self.file = folder / f"{self.pool}.yaml"
+        self._machines = set()
+        self._command = [*COMMAND, f"--kubeconfig={cluster.kubeconfig}"]
+        self.pool_flags = [f"--pool={self.pool}"]
+
+    def machine(self, suffix):
+        name = f"{self.pool}-{suffix}"
+        self.bmc_url = self.cluster.machine_without_slot(name)
+        self.cluster.pool().until("the node is Ready", lambda: self.cluster.pool().is_node_ready(name))
+        self._machines.add(name)
+        return name
+
+    def remove_machines_without_slot(self):
+        """Their heartbeats would slow down the shared cluster."""
+        for name in self._machines - self.names(Node):
+            self.cluster.on_machine(name, lambda machine: machine.cut_power())
+            self.cluster.client.delete(CoreNode, name)
+            self._machines.remove(name)
+
+    def device(self, kind, suffix=""):
+        folder = self.folder / f"{kind.driver}{suffix}"
+        folder.mkdir()
+        device = kind(folder)
+        device.machine.on = True
+        return device
+
+    def init(self, *arguments, code=0, stdin=""):
+        command = [*self._command, *self.pool_flags, *arguments]
+        done = subprocess.run(command, cwd=self.folder, input=stdin, capture_output=True, text=True, check=False)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done
+
+    def doctor(self):
+        command = [*COMMAND[:-1], "doctor", "--no-probe", "--output=json", f"--kubeconfig={self.cluster.kubeconfig}"]
+        return json.loads(subprocess.run(command, capture_output=True, text=True, check=False).stdout)
+
+    def init_in_terminal(self, *dialogue, flags=(), **options):
+        return run_in_terminal([*self._command, *self.pool_flags, *flags], dialogue, cwd=self.folder, **options)
+
+    def talosconfig(self, role):
+        (self.folder / role).write_text(TalosMachine(self.folder, role=role).talosconfig())
+        return role
+
+    def slots_in_file(self):
+        bodies = yaml.safe_load_all(self.file.read_text())
+        return {body["metadata"]["name"]: body["spec"] for body in bodies if body["kind"] == "Node"}
+
+    def group_in_file(self):
+        return next(body["spec"] for body in yaml.safe_load_all(self.file.read_text()) if body["kind"] == "Group")
+
+    def claim_sources(self):
+        claims = self.cluster.client.list(NodeClaim, POOLS_NAMESPACE).items
+        return {c.slot_name: c.spec.request.call for c in claims if c.wants_machine and self.pool in c.slot_name}
+
+    def names(self, kind):
+        return {obj.name for obj in self.cluster.client.list(kind, POOLS_NAMESPACE).items if self.pool in obj.name}
+
+
+def plug_flags(address):
+    return ["--power=plug", "--set=plug.kind=shelly", f"--set=plug.address={address}", "--set=plug.cutRunning=true"]
