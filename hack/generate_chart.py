@@ -49,11 +49,14 @@ def rendered() -> dict[Path, str]:
 
 def _chart_yaml() -> str:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    urls = project["urls"]
     chart = {
         "apiVersion": "v2",
         "type": "application",
         **{key: project[key] for key in ("name", "description", "keywords", "version")},
         "appVersion": project["version"],
+        **({"home": urls["Documentation"]} if "Documentation" in urls else {}),
+        **({"sources": [urls["Source"]]} if "Source" in urls else {}),
         "kubeVersion": ">=1.30.0-0",
         "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA_REVISION)},
     }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import os
 import re
+import tomllib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -28,6 +29,12 @@ OUTSIDE_PAGES = {
 _LINK = re.compile(r"\[([^\[\]`]*|`[^`]*`)\]\(([\w./-]+)(#[\w-]+)?\)")
 """A relative Markdown link. The groups are its label, path and optional anchor."""
 _log = logging.getLogger("mkdocs.hooks")
+
+
+def on_config(config: MkDocsConfig) -> None:
+    """Set the site's address, which the sitemap and the error page need."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    config.site_url = config.site_url or project["urls"].get("Documentation")
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:

@@ -1,4 +1,4 @@
-# Installs the chart that `make publish` pushes, and your pools. See docs/guides/gitops.md.
+# Installs the chart from a registry, and your pools. See docs/guides/gitops.md.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -7,9 +7,9 @@ metadata:
 spec:
   project: default
   source:
-    repoURL: registry.example/me/charts  # your registry, without oci://
+    repoURL: registry.example/me/charts  # without oci://
     chart: homelab-autoscaler
-    targetRevision: 0.3.0
+    targetRevision: 0.4.0
     helm:
       valuesObject:
         wakeOnLan:

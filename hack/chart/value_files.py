@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
+from homelab_autoscaler.addresses import DOCS_SITE, docs_link
+
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
@@ -15,10 +17,11 @@ if TYPE_CHECKING:
 
 _JSON_TYPES = {bool: "boolean", int: "integer", str: "string", list: "array", dict: "object"}
 _MAX_DEFAULT_WIDTH = 50
-_README_HEADER = """# Helm values
+_INSTALL_PAGE = ("" if DOCS_SITE else "../../") + docs_link("getting-started/install.md")
+_README_HEADER = f"""# Helm values
 
 The `homelab-autoscaler` chart installs a Kubernetes operator that powers physical machines on and off. See
-[Install](../../docs/getting-started/install.md) for the steps. The chart rejects values that are not in this table.
+[Install]({_INSTALL_PAGE}) for the steps. The chart rejects values that are not in this table.
 
 | Value | Default | Description |
 |---|---|---|

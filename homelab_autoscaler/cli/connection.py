@@ -16,6 +16,7 @@ import typer
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING
@@ -251,7 +252,7 @@ def _warn_about_upstream_crds(client: Client, namespace: str | None) -> None:
             warn(
                 f"the CRD {NodeReclaim.resource.group_resource} is missing, so this operator cannot run. The installed "
                 f"CRDs are probably those of homecluster-dev/homelab-autoscaler. {APPLY_CRDS_HINT} See "
-                "docs/integrations/migrate-from-homelab-autoscaler.md."
+                f"{docs_link('integrations/migrate-from-homelab-autoscaler.md')}."
             )
 
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, SlotCondition
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 
@@ -49,7 +50,8 @@ def condition_findings(state: DoctorState, check: DoctorCheck) -> list[Finding]:
         for entry in condition_types.abnormal(obj.status.conditions):
             if _CHECK_BY_CONDITION.get(entry.type, DoctorCheck.CONDITIONS) is check and entry.reason != LEFT_ON:
                 report = check.failed if condition_types.severity(entry) is Severity.PROBLEM else check.warning
-                fix = f"Run `homelab-autoscaler {command}`, and see docs/reference/reasons.md#{entry.type.lower()}."
+                page = docs_link("reference/reasons.md")
+                fix = f"Run `homelab-autoscaler {command}`, and see {page}#{entry.type.lower()}."
                 findings.append(report(f"{entry.type}: {entry.message or entry.reason}", subject, fix=fix))
     return findings
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import join_first
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import LonghornNode, LonghornReplica, texts_at, values_at
 from homelab_autoscaler.slot.node_slots import node_slots
@@ -50,7 +51,7 @@ def _check_machine(state: DoctorState, slot: Node) -> Iterator[Finding]:
         fix = (
             f"Keep the machine on with `homelab-autoscaler claim {slot.name}`, back up the volumes, and run "
             f"`{eviction_command(replicas[0].namespace, name)}`. Release the claim when the replicas have moved. "
-            "Each replica needs its own node that stays on. See docs/guides/storage.md#longhorn."
+            f"Each replica needs its own node that stays on. See {docs_link('guides/storage.md#longhorn')}."
         )
         yield _CHECK.warning(sanitize_message(message), state.name_of(slot), fix=fix)
     for node in view.all(LonghornNode):

@@ -10,6 +10,7 @@ from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE
 from homelab_autoscaler.phase import observed_power
@@ -248,7 +249,7 @@ def check_schedules(state: DoctorState) -> Iterator[Finding]:
         entry = find_condition(obj.status.conditions, condition_type)
         if entry is not None and (is_error or entry.reason in CANNOT_FOLLOW_REASONS | _SCHEDULE_WARNINGS):
             report = check.warning if entry.reason in _SCHEDULE_WARNINGS else check.failed
-            fix = sanitize_message(f"See docs/reference/reasons.md#{entry.reason.lower()}.")
+            fix = sanitize_message(f"See {docs_link('reference/reasons.md')}#{entry.reason.lower()}.")
             text = sanitize_message(f"{entry.reason}: {entry.message}")
             findings.append(report(text, f"sm/{state.name_of(obj)}", fix=fix))
     if state.schedules:
@@ -262,7 +263,7 @@ def check_schedule_providers(state: DoctorState) -> Iterator[Finding]:
         yield check.skipped("You do not have permission to list ScheduledMachines.")
         return
     answers = [(obj, answer) for obj in state.schedules if (answer := obj.status.spot_schedule) is not None]
-    fix = "See docs/reference/reasons.md#spotscheduleresolved. Until then, the machine keeps its last state."
+    fix = f"See {docs_link('reference/reasons.md#spotscheduleresolved')}. Until then, the machine keeps its last state."
     findings = [
         check.failed(sanitize_message(f"{answer.reason}: {answer.message}"), f"sm/{state.name_of(obj)}", fix=fix)
         for obj, answer in answers
@@ -285,7 +286,7 @@ def check_workload_clusters(state: DoctorState) -> Iterator[Finding]:
         (check.warning if entry.type == MachineCondition.AGENT_READY else check.failed)(
             sanitize_message(f"{entry.reason}: {entry.message}"),
             subject,
-            fix=f"See docs/reference/reasons.md#{entry.type.lower()}.",
+            fix=f"See {docs_link('reference/reasons.md')}#{entry.type.lower()}.",
         )
         for subject, entry in reported
         if entry.status != "True"

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 import yaml
 
 from homelab_api import names
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary
 from homelab_autoscaler.demand.pod_fit.selectors import Requirement, matches
@@ -24,7 +25,8 @@ if TYPE_CHECKING:
 
 _DESCHEDULER_FIX: Final = (
     f'Set `nodeSelector: "!{names.LABEL_GROUP}"` at the top level of its policy (Helm value '
-    "deschedulerPolicy.nodeSelector), so that it ignores the pools. See docs/guides/wake-on-demand.md#descheduler."
+    "deschedulerPolicy.nodeSelector), so that it ignores the pools. "
+    f"See {docs_link('guides/wake-on-demand.md#descheduler')}."
 )
 _REQUIREMENT: Final = re.compile(r"(!?)\s*([-\w./]+)\s*(?:(!=|==?|notin\b|in\b)\s*(\([^)]*\)?|[-\w.]*))?")
 
@@ -44,7 +46,7 @@ def check_daemon_sets(state: DoctorState) -> Iterator[Finding]:
             machines[f"The taint {text} excludes these DaemonSets: {', '.join(sorted(keys))}."].append(slot)
     fix = (
         "Add a toleration to those that the machine needs, such as GPU and storage drivers, or remove the taint. "
-        "Pods that still run there are not replaced. See docs/guides/node-metadata.md#taints-and-daemonsets."
+        f"Pods that still run there are not replaced. See {docs_link('guides/node-metadata.md#taints-and-daemonsets')}."
     )
     findings = [check.warning(text, ", ".join(map(state.name_of, slots)), fix=fix) for text, slots in machines.items()]
     findings += state.neighbours.skipped(check, DaemonSetSummary)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.addresses import docs_link
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -50,7 +52,7 @@ def script_notes(pod: JsonObject) -> Iterator[str]:
     script += " " + str(pod.get("image", ""))
     driver = next((name for name, pattern in _DRIVER_PATTERNS.items() if pattern.search(script)), None)
     if driver is not None:
-        yield f"`power.{driver}` can probably replace this script. See docs/guides/power/index.md"
+        yield f"`power.{driver}` can probably replace this script. See {docs_link('guides/power/index.md')}"
     yield "the script runs as user 65532 without capabilities, even if the image sets another user"
     match = _NEEDS_ROOT.search(script)
     if match:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.addresses import docs_link
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
 MIGRATE_HINT: Final = (
     "Create the pools again with `homelab-autoscaler manifests migrate`, as described in "
-    "docs/integrations/migrate-from-homelab-autoscaler.md."
+    f"{docs_link('integrations/migrate-from-homelab-autoscaler.md')}."
 )
 _CLAIM_FINALIZER: Final = f"{names.GROUP}/nodeclaim-finalizer"
 

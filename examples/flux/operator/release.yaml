@@ -1,4 +1,4 @@
-# Installs the chart that `make publish` pushes. See docs/guides/gitops.md.
+# Installs the chart from a registry. See docs/guides/gitops.md.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -11,9 +11,9 @@ metadata:
   namespace: homelab-autoscaler-system
 spec:
   interval: 1h
-  url: oci://registry.example/me/charts/homelab-autoscaler  # your registry; if it is private, add secretRef
+  url: oci://registry.example/me/charts/homelab-autoscaler  # if the registry is private, add secretRef
   ref:
-    tag: 0.3.0
+    tag: 0.4.0
   layerSelector:
     mediaType: application/vnd.cncf.helm.chart.content.v1.tar+gzip
     operation: copy

@@ -8,6 +8,7 @@ from typing import Annotated, Final
 
 import typer
 
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, open_cluster
 from homelab_autoscaler.cli.init.answers import Flags, Terminal
@@ -58,7 +59,7 @@ def init(
             help="A driver setting or user name, such as ipmi.address=10.0.0.21 or http.powerOn.path=/on. "
             "For ssh+ssh or two scripts, write startup or "
             "shutdown as the DRIVER. Can be repeated. For ESPHome, Turing Pi and MikroTik, see "
-            "docs/guides/power/http-recipes.md.",
+            f"{docs_link('guides/power/http-recipes.md')}.",
         ),
     ] = None,
     secret_files: Annotated[

@@ -267,8 +267,9 @@ def manager(
     """Run the operator until it receives SIGTERM. The Helm chart runs this command for you.
 
     A DURATION is a number of seconds, or has units, such as 1m30s. Each setting also has an environment variable, for
-    example HOMELAB_AUTOSCALER_JOB_TIMEOUT for --job-timeout. Advanced settings are listed in
-    docs/reference/settings.md, and advanced flags in docs/reference/cli.md.
+    example HOMELAB_AUTOSCALER_JOB_TIMEOUT for --job-timeout.
+    Advanced settings are listed in docs/reference/settings.md,
+    and advanced flags in docs/reference/cli.md.
 
     Exit codes: 0 after a requested stop, 1 if the operator cannot continue, 2 if a flag or the kubeconfig is invalid.
 

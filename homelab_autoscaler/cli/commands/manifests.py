@@ -105,7 +105,7 @@ def agent(
 
     Examples:
         # Install the agent
-        homelab-autoscaler manifests agent --image registry.example/homelab-autoscaler:0.3.0 | kubectl apply -f -
+        homelab-autoscaler manifests agent --image registry.example/homelab-autoscaler:TAG | kubectl apply -f -
     """
     namespaces = InstallNamespaces(manager=own_namespace)
     typer.echo(as_yaml(agent_objects(namespaces, image, older_kernels=older_kernels)), nl=False)

@@ -17,6 +17,7 @@ from pydantic import Field
 from homelab_api import names
 from homelab_api.core import Secret
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo, parse_duration
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     AllNamespacesOption,
@@ -44,13 +45,13 @@ _MIN_SESSION: Final = timedelta(minutes=10)
 """Kubernetes issues no shorter tokens."""
 _DEVICE: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?")
 _URL: Final = re.compile(rf"(?P<origin>https://[-\w.:\[\]]{{1,260}})({DASHBOARD})?/?", re.ASCII)
-_SET_UP_HTTPS: Final = """Phones can sign in only over HTTPS. Set these Helm values, with your own host name:
+_SET_UP_HTTPS: Final = f"""Phones can sign in only over HTTPS. Set these Helm values, with your own host name:
 
   webUI:
     enabled: true
-    ingress: {enabled: true, host: machines.example.com}
+    ingress: {{enabled: true, host: machines.example.com}}
 
-If your own proxy already serves the web UI, pass --url https://HOST. See docs/guides/web-ui-access.md.
+If your own proxy already serves the web UI, pass --url https://HOST. See {docs_link("guides/web-ui-access.md")}.
 On this computer, `homelab-autoscaler dashboard` needs no setup."""
 
 

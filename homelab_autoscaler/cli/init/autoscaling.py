@@ -6,6 +6,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1.demand import WakeFor
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.views.times import format_time_span
 
@@ -65,7 +66,7 @@ def autoscaling_warnings(choice: Autoscaling | None, *, has_cluster_autoscaler: 
     if choice in {Autoscaling.CLUSTER_AUTOSCALER, Autoscaling.BOTH} and not has_cluster_autoscaler:
         yield (
             "No running Cluster Autoscaler was found. Install it with the Helm value clusterAutoscaler.enabled=true, "
-            "or connect your own. See docs/integrations/cluster-autoscaler.md."
+            f"or connect your own. See {docs_link('integrations/cluster-autoscaler.md')}."
         )
     if choice is Autoscaling.NONE and has_cluster_autoscaler:
         yield (

@@ -8,6 +8,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Lease
 from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.addresses import CHART
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.doctor.cluster import is_lease_held
@@ -165,8 +166,9 @@ class Installation:
 
     def describe_helm_upgrade(self, value: str) -> str:
         """Return the instruction that sets a Helm value, which is written as `NAME=VALUE`."""
+        where = "" if CHART.startswith("oci://") else " in the repository"
         return (
-            "With Helm, run this in the repository:\n  helm upgrade homelab-autoscaler charts/homelab-autoscaler "
+            f"With Helm, run this{where}:\n  helm upgrade homelab-autoscaler {CHART} "
             f"--namespace {self.operator_namespace} --reuse-values --set {value} --wait"
         )
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.driver_catalog import DRIVERS, PLUG_IS_BUTTON, is_relay
 from homelab_api.drivers import Amt
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init import discovery
 from homelab_autoscaler.cli.init.answers import convert
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
 
 _SSH_USER: Final = "autoscaler"
 _HTTP_HINT: Final = (
-    "For ESPHome, Turing Pi, MikroTik and others, copy the requests from docs/guides/power/http-recipes.md."
+    f"For ESPHome, Turing Pi, MikroTik and others, copy the requests from {docs_link('guides/power/http-recipes.md')}."
 )
 _HTTP_EXAMPLE: Final = "Write it as YAML, for example {method: POST, path: /relay}."
 _TLS_OPTIONS: Final = frozenset({"caSecretName", "certificateSha256", "insecureSkipVerify"})
@@ -130,7 +131,7 @@ class DeviceForm:
         if not systemctl_arguments(values):
             terminal.print(
                 "  Warning: init writes no sudo rule for this ssh.command. If the command suspends the machine, also "
-                "follow docs/guides/power/sleep.md."
+                f"follow {docs_link('guides/power/sleep.md')}."
             )
 
     def _fill_plug(self) -> None:
@@ -152,7 +153,8 @@ class DeviceForm:
             for name in ("commandOid", "onValue", "offValue"):
                 self._ask(name)
         if self.values.get("profile") == "poe":
-            self._ask("group", "Group of the port. To find it and the outlet, see docs/guides/power/poe.md.")
+            page = docs_link("guides/power/poe.md")
+            self._ask("group", f"Group of the port. To find it and the outlet, see {page}.")
         if "{outlet}" in self.values.get("commandOid", "{outlet}"):
             self._ask("outlet")
         self._offer("version")

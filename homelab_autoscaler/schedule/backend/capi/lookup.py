@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP
 from homelab_autoscaler.schedule.backend.capi.locate import NodeLocation
@@ -88,7 +89,7 @@ def describe_foreign(obj: Unstructured, scheduled_machine: ScheduledMachine) -> 
     """Return the problem and its fix for an object that has the name of a part, but not the annotation."""
     fix = "Give the ScheduledMachine another name, or delete that object if its machine is no longer needed"
     if any(owner.uid == scheduled_machine.uid for owner in obj.metadata.owner_references):
-        fix = "If 5-Spot created it, adopt it as described in docs/integrations/migrate-from-5-spot.md"
+        fix = f"If 5-Spot created it, adopt it as described in {docs_link('integrations/migrate-from-5-spot.md')}"
     return f'{obj.resource.kind} "{obj.name}" already exists and does not belong to this ScheduledMachine. {fix}'
 
 
