@@ -100,7 +100,7 @@ else
 endif
 
 .PHONY: e2e-vm
-e2e-vm: $(TEST_ENV) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend", KVM=0 to emulate; needs root and micromamba)
+e2e-vm: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend", KVM=0 to emulate; needs root and micromamba)
 	@$(RUN_OFFLINE) --vm $(ARGS)
 
 # mypy reads the type annotations of the libraries that the operator and the examples import.
@@ -130,8 +130,15 @@ IMAGE ?= homelab-autoscaler:$(VERSION)
 IMAGE_FLAGS = $(ENGINE:%=--engine=%) $(if $(PLATFORM),--platform='$(PLATFORM)') $(BASE:%=--build-arg=BASE=%) \
 	$(SOURCE:%=--build-arg=SOURCE=%) $(BUILD_FLAGS)
 
+# HELM_FLAGS reaches the script in the environment, so its quotes are kept.
+.PHONY: install
+install: ## Build the image, install or upgrade the operator, and install the CLI (REGISTRY=registry.example/me)
+	@$(PYTHON) -c '$(CHECK_PYTHON)'
+	@$(PYTHON) hack/install.py --registry=$(REGISTRY) $(if $(filter 1,$(INSECURE)),--insecure) $(IMAGE_FLAGS)
+
+# Build the container image (IMAGE=name:tag PLATFORM=linux/arm64).
 .PHONY: image
-image: ## Build the container image (IMAGE=name:tag PLATFORM=linux/arm64)
+image:
 	@$(PYTHON) hack/image/build.py $(IMAGE) $(IMAGE_FLAGS)
 
 DIST ?= dist
@@ -443,7 +450,7 @@ publish-tools: helm
 
 .PHONY: test-publish-tools
 test-publish-tools: $(TEST_ENV) publish-tools
-	@command -v docker-registry >/dev/null || $(call apt,docker-registry)
+	@{ command -v docker-registry && command -v pipx; } >/dev/null || $(call apt,docker-registry pipx)
 
 # Publish to a local registry and verify the signatures (needs micromamba).
 .PHONY: test-publish

@@ -10,6 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from cluster import node_platforms
 from image.build import (
     ENGINES,
     ROOT,
@@ -28,6 +29,21 @@ CHARTS = (NAME, "homelab-pools")
 _REGISTRY = re.compile(r"(localhost(:\d+)?|[\w-]+(\.[\w-]+)+(:\d+)?|[\w-]+:\d+)(/[a-z0-9][\w.-]*)*")
 """A host and an optional path. Container tools take a first part without a dot or port for a Docker Hub user."""
 _PUSH_HINT = "Check REGISTRY and log in to the registry. If it uses HTTP, add INSECURE=1 (see docs/guides/image.md)."
+
+
+def build_all(engine: str, image: str, platforms: list[str], flags: list[str]) -> list[str]:
+    """Build `image` for each platform, and return the names of the builds."""
+    builds = [f"{image}-{platform.replace('/', '-')}" for platform in platforms]
+    for name, platform in zip(builds, platforms, strict=True):
+        build(engine, name, platform, flags)
+    return builds
+
+
+def push_image(engine: str, image: str, builds: list[str], *, insecure: bool) -> str:
+    """Push the builds for all platforms as `image`, and return its digest."""
+    if engine == "docker":
+        return push_with_docker(image, builds)
+    return push_with_buildah(engine, image, builds, insecure=insecure)
 
 
 def push_with_docker(image: str, builds: list[str]) -> str:
@@ -95,23 +111,30 @@ def _last_digest(output: str) -> str:
     return re.findall(r"sha256:[0-9a-f]{64}", output)[-1]
 
 
+def parse_registry(value: str, target: str) -> str:
+    """Return REGISTRY without a scheme. If it is invalid, exit with an example for the make target."""
+    registry = re.sub(r"^(oci|https)://", "", value.lower()).rstrip("/")
+    if not _REGISTRY.fullmatch(registry):
+        sys.exit(
+            f'REGISTRY "{registry}" is not a registry host with an optional path. For example, run '
+            f"`make {target} REGISTRY=registry.example/me`. If the registry uses HTTP, add INSECURE=1."
+        )
+    return registry
+
+
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     """Return the options and the flags for the engine. Exit if a problem would otherwise appear after the build."""
     parser = argparse.ArgumentParser(description=__doc__, epilog="Other flags go to the engine.", allow_abbrev=False)
     parser.add_argument("--registry", default="", help="host and optional path, for example registry.example/me")
     parser.add_argument("--engine", choices=ENGINES)
-    parser.add_argument("--platform", default="", help="for example linux/amd64,linux/arm64; default: this computer's")
+    parser.add_argument("--platform", default="", help="for example linux/amd64,linux/arm64; default: the nodes'")
     parser.add_argument("--insecure", action="store_true", help="the registry uses HTTP instead of HTTPS")
     parser.add_argument("--sign", metavar="KEY", help='path of a cosign private key, or "keyless"')
     parser.add_argument("--folder", type=Path, default=ROOT / "dist", help="directory for the charts and digests.txt")
     options, flags = parser.parse_known_args()
     options.platforms = parse_platforms(options.platform)
-    options.registry = re.sub(r"^(oci|https)://", "", options.registry.lower()).rstrip("/")
-    if not _REGISTRY.fullmatch(options.registry):
-        sys.exit(
-            f'REGISTRY "{options.registry}" is not a registry host with an optional path. For example, run '
-            "`make publish REGISTRY=registry.example/me`. If the registry uses HTTP, add INSECURE=1."
-        )
+    options.registry = parse_registry(options.registry, "publish")
+    options.platforms = options.platforms or node_platforms()
     for program, purpose in {"helm": "push the charts", **({"cosign": "sign"} if options.sign else {})}.items():
         if not shutil.which(program):
             sys.exit(f"{program} is required to {purpose}, but is not installed. Install it and add it to your PATH.")
@@ -128,14 +151,8 @@ def main() -> None:
 
     for platform in options.platforms:
         check_platform(engine, platform, flags)
-    builds = []
-    for platform in options.platforms or [""]:
-        builds.append(f"{image}-{platform.replace('/', '-') or 'native'}")
-        build(engine, builds[-1], platform, flags)
-    if engine == "docker":
-        digest = push_with_docker(image, builds)
-    else:
-        digest = push_with_buildah(engine, image, builds, insecure=options.insecure)
+    builds = build_all(engine, image, options.platforms, flags)
+    digest = push_image(engine, image, builds, insecure=options.insecure)
 
     published = {"image": (repository, digest)}
     for name in CHARTS:

@@ -14,8 +14,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 # See https://kind.sigs.k8s.io/docs/user/local-registry/.
 _TRUST_REGISTRY = """set -e
-mkdir -p /etc/containerd/certs.d/$0
-echo "[host.'http://$0']" >/etc/containerd/certs.d/$0/hosts.toml
+mkdir -p /etc/containerd/certs.d/$host
+echo "[host.'http://$host']" >/etc/containerd/certs.d/$host/hosts.toml
 grep -q config_path /etc/containerd/config.toml || {
   printf '[plugins."io.containerd.grpc.v1.cri".registry]\\nconfig_path = "/etc/containerd/certs.d"\\n' \\
     >>/etc/containerd/config.toml
@@ -46,13 +46,25 @@ def local_registry(address: str, folder: Path) -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def published_release(engine: str, address: str, nodes: list[str]) -> Iterator[dict[str, str]]:
-    """Publish and sign a release, check it with test/publish, and yield the E2E_ variables that install it."""
+def published_release(engine: str, address: str, node_shells: list[list[str]]) -> Iterator[dict[str, str]]:
+    """Publish and sign a release, and check it with test/publish.
+
+    Yield the E2E_ variables that install it, and the variables with which `make install` uses the same registry.
+    Each of `node_shells` is a command that runs the script from its standard input on one node.
+    """
     with tempfile.TemporaryDirectory() as folder, local_registry(address, Path(folder)) as host:
         registry = f"{host}/lab"
         command = ["make", "test-publish", f"ENGINE={engine}"]
         subprocess.run(command, cwd=ROOT, env=os.environ | {"TEST_REGISTRY": registry}, check=True)
-        for node in nodes:
-            subprocess.run([engine, "exec", node, "sh", "-c", _TRUST_REGISTRY, host], check=True)
-        chart = f"oci://{registry}/charts/homelab-autoscaler"
-        yield {"E2E_CHART": chart, "E2E_IMAGE": f"{registry}/homelab-autoscaler:{version('homelab-autoscaler')}"}
+        for shell in node_shells:
+            subprocess.run(shell, input=f"host={host}\n{_TRUST_REGISTRY}", text=True, check=True)
+        yield {
+            "E2E_CHART": f"oci://{registry}/charts/homelab-autoscaler",
+            "E2E_IMAGE": f"{registry}/homelab-autoscaler:{version('homelab-autoscaler')}",
+            "REGISTRY": f"{host}/me",
+            "INSECURE": "1",
+            "ENGINE": engine,
+            "PIPX_HOME": f"{folder}/pipx",
+            "PIPX_BIN_DIR": f"{folder}/bin",
+            "PATH": f"{folder}/bin{os.pathsep}{os.environ['PATH']}",
+        }

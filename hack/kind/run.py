@@ -248,7 +248,9 @@ def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[st
         if options.publish:
             with timed(summary, "Publish time"):
                 host = urlsplit(variables["E2E_POWER_URL"]).hostname
-                variables |= stack.enter_context(published_release(engine, host, node_names()))
+                shells = [[engine, "exec", "--interactive", node, "sh"] for node in node_names()]
+                shells += [[*guest.SSH.split(), guest.NAME, "sh"]] if options.guest else []
+                variables |= stack.enter_context(published_release(engine, host, shells))
             summary["Chart"] = variables["E2E_CHART"]
         summary["Kubernetes"] = output_of(engine, "exec", CONTROL_PLANE, "cat", "/kind/version")
         summary["Runtime"] = output_of(engine, "exec", CONTROL_PLANE, "containerd", "--version")
@@ -262,7 +264,7 @@ def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[st
                 run(os.environ.get("SHELL", "sh"))
             else:
                 summary["Scenarios"] = shlex.join(pytest_args) or "all"
-                marker = "vm" if options.guest else "cluster"
+                marker = ("vm" if options.guest else "cluster") + " or registry" * options.publish
                 arguments = ["-m", marker, *pytest_args, f"--junit-xml={options.folder / JUNIT_REPORT}"]
                 run("make", "test-cluster", f"ARGS={shlex.join(arguments)}")
 

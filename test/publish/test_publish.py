@@ -22,11 +22,12 @@ MANIFEST_TYPES = (
     "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, "
     "application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
 )
+PLATFORM = os.environ.get("PLATFORM") or {"x86_64": "linux/amd64", "aarch64": "linux/arm64"}[os.uname().machine]
 VERIFY_FLAGS = ("--insecure-ignore-tlog", "--allow-http-registry")
 
 
 def run(*command, check=True):
-    environment = os.environ | {"COSIGN_PASSWORD": ""}
+    environment = os.environ | {"COSIGN_PASSWORD": "", "PLATFORM": PLATFORM}
     result = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
     assert not check or result.returncode == 0, result.stdout + result.stderr
     return result
@@ -113,7 +114,6 @@ def test_image_has_a_signed_sbom(signed):
 
 
 def test_tag_has_one_image_for_each_requested_platform(signed):
-    requested = os.environ.get("PLATFORM") or {"x86_64": "linux/amd64", "aarch64": "linux/arm64"}[os.uname().machine]
     digest, index = signed.get(f"manifests/{package_version()}")
     images = []
     # Docker pushes one platform without an index, and lists its attestations with the platform unknown/unknown.
@@ -122,7 +122,7 @@ def test_tag_has_one_image_for_each_requested_platform(signed):
         _, config = signed.get(f"blobs/{manifest['config']['digest']}")
         assert entry.get("platform", config)["architecture"] == config["architecture"]
         images += [config] * (config["os"] != "unknown")
-    assert ["{os}/{architecture}".format_map(image) for image in images] == requested.split(",")
+    assert ["{os}/{architecture}".format_map(image) for image in images] == PLATFORM.split(",")
     libraries = {image["rootfs"]["diff_ids"][1] for image in images}
     assert len(libraries) == len(images), "the build cache mixed up the platforms"
 

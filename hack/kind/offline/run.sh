@@ -104,6 +104,13 @@ guest=$OFFLINE_CACHE/guest-$(cat - "$here/../vm/build.sh" <<<"$node_image" | sha
 unshare --mount "$here/build.sh" "$python" "$node_image" "$autoscaler_image" "$@"
 [ -z "$vm" ] || [ -d "$guest" ] || unshare --mount "$here/../vm/build.sh" "$node_image" "$guest"
 [ -z "$vm" ] || unshare --mount "$here/../vm/restic.sh"
+if [[ " $* " == *" --publish "* ]]; then
+  # `make install` runs pipx, which cannot reach a package index from the cluster's network.
+  wheels=$OFFLINE_CACHE/wheels
+  "$python" -m pip download --quiet --dest="$wheels" --requirement=requirements/runtime.lock
+  "$python" -m pip download --quiet --dest="$wheels" hatchling pip setuptools wheel
+  export PIP_NO_INDEX=1 PIP_FIND_LINKS=$wheels
+fi
 
 cgroup=homelab-e2e-$$
 namespaces=(--net --mount --pid --mount-proc --fork --kill-child)
