@@ -429,12 +429,14 @@ SCAN := $(GRYPE)/bin/grype --config=.grype.yaml
 grype: $(INSTALLED)-installer
 	@test -x $(GRYPE)/bin/grype || $(CONDA) $(GRYPE) --no-deps grype=0.110.0
 
+LOCKS := requirements/*.lock
+
 # Grype recognises a lock file only by a name such as NAME-requirements.txt.
 # Check requirements/*.lock for known vulnerabilities (needs micromamba).
 .PHONY: scan-dependencies
 scan-dependencies: grype
 	@rm -rf build/locks && mkdir -p build/locks
-	@for lock in requirements/*.lock; do cp $$lock build/locks/$$(basename $$lock .lock)-requirements.txt; done
+	@for lock in $(LOCKS); do cp $$lock build/locks/$$(basename $$lock .lock)-requirements.txt; done
 	@$(SCAN) dir:build/locks
 
 # Check dist/image.tar from image-archive for known vulnerabilities (needs micromamba).
@@ -443,27 +445,44 @@ scan-image: grype
 	@$(SCAN) docker-archive:$(IMAGE_ARCHIVE)
 
 COSIGN := $(abspath $(VENV))/cosign
+CRANE := $(abspath $(VENV))/crane
+GH := $(abspath $(VENV))/gh
+PUBLISH_PATH := PATH="$(HELM)/bin:$(COSIGN)/bin:$(CRANE)/bin:$(GH)/bin:$$PATH:$(abspath $(BIN))"
 
 .PHONY: publish-tools
 publish-tools: helm
 	@test -x $(COSIGN)/bin/cosign || $(CONDA) $(COSIGN) --no-deps cosign=3.0.4
+	@test -x $(CRANE)/bin/crane || $(CONDA) $(CRANE) --no-deps crane=0.21.6
+	@test -x $(GH)/bin/gh || $(CONDA) $(GH) --no-deps gh=2.102.0
 
 .PHONY: test-publish-tools
 test-publish-tools: $(TEST_ENV) publish-tools
 	@{ command -v docker-registry && command -v pipx; } >/dev/null || $(call apt,docker-registry pipx)
 
-# Publish to a local registry and verify the signatures (needs micromamba).
+# Publish to a local registry, verify the signatures and run the release steps (needs micromamba).
 .PHONY: test-publish
 test-publish: test-publish-tools
-	@PATH="$(HELM)/bin:$(COSIGN)/bin:$$PATH" $(BIN)/python -m pytest -m image test/publish
+	@$(PUBLISH_PATH) $(BIN)/python -m pytest -m image test/publish$(if $(TEST_REGISTRY),/test_publish.py)
 
 # Write all manifests to dist/install.yaml (IMAGE=name:tag).
 .PHONY: installer
 installer: $(PROJECT_ENV) $(INSTALLED)-kubectl
 	@$(BIN)/python hack/release.py $(IMAGE) dist
 
-# Write the release files to dist/ without publishing them (see docs/contributing/releasing.md).
-.PHONY: release
-release: $(PROJECT_ENV) $(INSTALLED)-kubectl image-archive
-	@$(BIN)/python -m hatchling build --target wheel --directory dist
-	@$(BIN)/python hack/release.py $(IMAGE) dist --archive=$(IMAGE_ARCHIVE)
+# The steps of the release workflow (REGISTRY=registry.example/me TAG=v1.2.3). Without TAG, they are a trial run.
+RELEASE = $(PUBLISH_PATH) $(BIN)/python hack/publish_release.py --registry=$(REGISTRY) --tag=$(TAG) \
+	$(if $(filter 1,$(INSECURE)),--insecure)
+
+# The other lock files contain only development tools, which are not shipped.
+.PHONY: release-stage
+release-stage: LOCKS := requirements/runtime.lock
+release-stage: $(PROJECT_ENV) $(INSTALLED)-runtime $(INSTALLED)-kubectl publish-tools scan-dependencies
+	@$(RELEASE) stage --scan='$(SCAN)' $(SIGN:%=--sign=%) $(IMAGE_FLAGS)
+
+.PHONY: release-draft
+release-draft: publish-tools
+	@$(RELEASE) draft
+
+.PHONY: release-finish
+release-finish: publish-tools
+	@$(RELEASE) finish $(if $(filter true,$(PUBLISH_WHEELS)),--upload-wheel)

@@ -89,12 +89,23 @@ def package_chart(name: str, repository: str, digest: str, destination: Path) ->
     return destination / f"{name}-{project_version()}.tgz"
 
 
+def push_chart(package: Path, registry: str, *, insecure: bool) -> str:
+    """Push a packaged chart, and return its digest."""
+    hint = f"Log in with `helm registry login`, or skip the push and install from the file {package}."
+    command = ["helm", "push", str(package), f"oci://{registry}", *["--plain-http"] * insecure]
+    return _last_digest(run(*command, capture=True, hint=hint))
+
+
+def cosign_flags(key: str) -> list[str]:
+    """Return the flags that sign with a private key, or without one if `key` is "keyless"."""
+    # The public transparency log would reveal the name of a private registry.
+    with_key = [f"--key={key}", "--use-signing-config=false", "--tlog-upload=false"]
+    return ["--yes", *with_key * (key != "keyless")]
+
+
 def sign(references: list[str], sbom: Path, key: str, *, insecure: bool) -> None:
     """Sign each reference with cosign, and attach the SBOM to the first one as a signed attestation."""
-    flags = ["--yes", *["--allow-http-registry"] * insecure]
-    if key != "keyless":
-        # The public transparency log would reveal the name of a private registry.
-        flags += [f"--key={key}", "--use-signing-config=false", "--tlog-upload=false"]
+    flags = [*cosign_flags(key), *["--allow-http-registry"] * insecure]
     for reference in references:
         run("cosign", "sign", *flags, reference)
     run("cosign", "attest", *flags, "--type=cyclonedx", f"--predicate={sbom}", references[0])
@@ -130,7 +141,7 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     parser.add_argument("--platform", default="", help="for example linux/amd64,linux/arm64; default: the nodes'")
     parser.add_argument("--insecure", action="store_true", help="the registry uses HTTP instead of HTTPS")
     parser.add_argument("--sign", metavar="KEY", help='path of a cosign private key, or "keyless"')
-    parser.add_argument("--folder", type=Path, default=ROOT / "dist", help="directory for the charts and digests.txt")
+    parser.add_argument("--folder", type=Path, default=ROOT / "dist", help="directory for the charts")
     options, flags = parser.parse_known_args()
     options.platforms = parse_platforms(options.platform)
     options.registry = parse_registry(options.registry, "publish")
@@ -142,7 +153,7 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
 
 
 def main() -> None:
-    """Publish the image and the charts, write their digests to digests.txt and print the install command."""
+    """Publish the image and the charts, and print their digests and the install command."""
     options, flags = parse_arguments()
     engine, version = options.engine or working_engine(), project_version()
     repository, charts = f"{options.registry}/{NAME}", f"{options.registry}/charts"
@@ -154,17 +165,11 @@ def main() -> None:
     builds = build_all(engine, image, options.platforms, flags)
     digest = push_image(engine, image, builds, insecure=options.insecure)
 
-    published = {"image": (repository, digest)}
+    references = [f"{repository}@{digest}"]
     for name in CHARTS:
         package = package_chart(name, repository, digest, options.folder)
-        hint = f"Log in with `helm registry login`, or skip the push and install from the file {package}."
-        output = run("helm", "push", str(package), f"oci://{charts}", *plain_http, capture=True, hint=hint)
-        published[f"{name}-chart"] = (f"{charts}/{name}", _last_digest(output))
-    # The format is that of GITHUB_OUTPUT, which the release workflow appends the file to.
-    lines = [f"{key}-name={name}\n{key}-digest={digest}\n" for key, (name, digest) in published.items()]
-    (options.folder / "digests.txt").write_text("".join(lines), encoding="utf-8")
+        references.append(f"{charts}/{name}@{push_chart(package, charts, insecure=options.insecure)}")
 
-    references = ["@".join(entry) for entry in published.values()]
     if options.sign:
         with tempfile.TemporaryDirectory() as folder:
             archive, sbom = Path(folder, "image.tar"), Path(folder, "sbom.cdx.json")

@@ -179,8 +179,8 @@ def test_documented_migration_from_kustomize_keeps_existing_objects(world, tmp_p
     world.shell(*documented_commands("guides/kustomize.md", "helm install"), tmp_path)
     assert container(world).image.endswith(":taken")
 
-    upgrade = documented_commands("guides/upgrade.md", "helm upgrade")[0].replace("oci://registry.example/me/", "")
-    world.shell(f"{upgrade} --set dryRun=true,uninstall.force=true", tmp_path)
+    upgrade = documented_commands("getting-started/install.md", "helm upgrade")[-1].replace("CHART", str(CHART))
+    world.shell(f"{upgrade} --set uninstall.force=true", tmp_path)
     assert container(world).image.endswith(":taken")
     assert "--dry-run" in container(world).args
     assert before <= object_uids(world)

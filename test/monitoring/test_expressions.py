@@ -9,6 +9,7 @@ import pytest
 from monitoring_config import ALERTS, DASHBOARD, ROOT, panel_queries, variable_selectors
 
 from homelab_api.v2alpha1 import Call, GroupCondition, SlotCondition, SlotPhase
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.monitoring.catalog import list_metrics
 
 TARGET_LABELS = {"job", "instance", "namespace", "pod"}
@@ -103,8 +104,8 @@ def test_alert_uses_existing_labels_and_links_to_runbook(name):
     selector = re.search(r'condition="(\w+)"', rule["expr"])
     condition = selector[1] if selector else name
     if condition in LABEL_VALUES["condition"]:
-        assert link == f"docs/reference/reasons.md#{condition.lower()}"
+        assert link == docs_link(f"reference/reasons.md#{condition.lower()}")
     else:
-        page, anchor = link.split("#")
+        page, anchor = re.search(r"(\w+/[\w-]+)\.\w+#(.*)", link).groups()
         assert anchor == name.lower()
-        assert f"\n### {name}\n" in (ROOT / page).read_text()
+        assert f"\n### {name}\n" in (ROOT / f"docs/{page}.md").read_text()

@@ -50,9 +50,6 @@ class Published:
         with opener.open(urllib.request.Request(url, headers={"Accept": MANIFEST_TYPES})) as response:
             return response.headers["Docker-Content-Digest"], json.load(response)
 
-    def digests(self):
-        return dict(line.split("=") for line in (self.folder / "digests.txt").read_text().splitlines())
-
 
 @pytest.fixture(scope="module")
 def registry(tmp_path_factory):
@@ -93,7 +90,7 @@ def test_printed_command_installs_the_pushed_image_without_a_key(registry, tmp_p
     assert containers["manager"] == f"{published.reference('homelab-autoscaler')}@{digest}"
     assert containers["cluster-autoscaler"].startswith("registry.k8s.io/")
     assert "@" not in containers["cluster-autoscaler"]
-    assert published.digests()["image-digest"] == digest
+    assert f"/homelab-autoscaler@{digest}" in published.output
 
 
 @pytest.mark.parametrize("name", ["homelab-autoscaler", "charts/homelab-autoscaler", "charts/homelab-pools"])
@@ -109,7 +106,8 @@ def test_image_has_a_signed_sbom(signed):
     flags = [f"--key={signed.folder / 'cosign.pub'}", "--type=cyclonedx", *VERIFY_FLAGS]
     envelope = json.loads(run("cosign", "verify-attestation", *flags, signed.reference("homelab-autoscaler")).stdout)
     statement = json.loads(base64.b64decode(envelope["payload"]))
-    assert f"sha256:{statement['subject'][0]['digest']['sha256']}" == signed.digests()["image-digest"]
+    digest, _ = signed.get(f"manifests/{package_version()}")
+    assert f"sha256:{statement['subject'][0]['digest']['sha256']}" == digest
     assert "kubernetes" in {component["name"] for component in statement["predicate"]["components"]}
 
 

@@ -8,14 +8,15 @@ import yaml
 
 DOCS = Path(__file__).parents[2] / "docs"
 _BLOCK = re.compile(r"^( *)```(\w*)\n(.*?)^\1```", re.MULTILINE | re.DOTALL)
+_PUBLISHED_CHART = re.compile(r"oci://\S+/(charts/[\w-]+) --version \S+")
 
 
 def code_blocks(page, *languages, nested=False):
     """Return a page's code blocks in the given languages. Use "" for blocks without a language.
 
-    Blocks inside list items are included only if `nested` is true.
+    Blocks inside list items are included only if `nested` is true. A published chart is replaced by its directory.
     """
-    blocks = _BLOCK.findall((DOCS / page).read_text("utf-8"))
+    blocks = _BLOCK.findall(_PUBLISHED_CHART.sub(r"\1", (DOCS / page).read_text("utf-8")))
     return [
         textwrap.dedent(text) if indent else text
         for indent, language, text in blocks

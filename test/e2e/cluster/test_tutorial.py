@@ -14,8 +14,6 @@ from terminal import run_in_terminal
 
 pytestmark = [pytest.mark.cluster, pytest.mark.kubelet, pytest.mark.vm, pytest.mark.timeout(0)]
 
-PUBLISHED_CHART = "oci://registry.example/me/charts/homelab-autoscaler"
-
 
 @dataclass
 class Step:
@@ -26,10 +24,10 @@ class Step:
 
 
 def tutorial_steps():
-    """Return the steps after the prerequisites, which install k3s and publish the image."""
+    """Return the steps after the installation, which needs a registry."""
     page = (DOCS / "getting-started/tutorial.md").read_text()
     steps = []
-    for language, text in re.findall(r"(?ms)^```(sh|text)\n(.*?)^```", page[page.index("\n## 1. ") :]):
+    for language, text in re.findall(r"(?ms)^```(sh|text)\n(.*?)^```", page[page.index("\n## 2. ") :]):
         if language == "sh":
             steps.append(Step(text))
         else:
@@ -92,7 +90,8 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
         ("Apply", "y"),
         ("Test .* now", "n"),
     ]
-    steps = tutorial_steps()
+    install = f"helm install homelab-autoscaler {chart} -n homelab-autoscaler-system --create-namespace --wait"
+    steps = [Step(f"{install} --set wakeOnLan.enabled=true", "..."), *tutorial_steps()]
     init = next(step for step in steps if step.commands == "homelab-autoscaler init\n")
     # Without root, the power endpoint cannot use the default port. Docker changes a container's MAC address.
     card = machine.power.wake_on_lan(machine.name)
@@ -102,7 +101,7 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
     power_states = []
     for step in steps:
         output = run_in_terminal(
-            ["sh", "-ec", step.commands.replace(PUBLISHED_CHART, chart).replace("mini-1", machine.name)],
+            ["sh", "-ec", step.commands.replace("mini-1", machine.name)],
             dialogue if step is init else [],
             timeout=e2e_environment.patience,
             cwd=tmp_path,

@@ -1,12 +1,10 @@
-"""The release manifests install correctly, and all files refer to the same version."""
+"""The release manifests install correctly."""
 
 import re
 import subprocess
 import sys
-import tomllib
 
 import pytest
-import yaml
 from installed.cluster import ROOT, kubectl
 
 from kube_sandbox.apiserver import ApiServerOptions
@@ -52,15 +50,6 @@ def test_install_manifest_applies_and_rollback_manifest_omits_only_crds(tmp_path
 def test_image_without_version_is_rejected(image, tmp_path):
     assert f'IMAGE "{image}" has no fixed version' in build_release(image, tmp_path).stderr
     assert not list(tmp_path.iterdir())
-
-
-def test_manifests_and_docs_use_current_version():
-    version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
-    # Matches the version in an image reference, or in the `images` entry of a kustomization.yaml.
-    version_pattern = r"(?:homelab-autoscaler:|name: homelab-autoscaler\s+newTag: )(\d+\.\d+\.\d+)"
-    mentioned = {found for file in DOCS_AND_KUSTOMIZATIONS for found in re.findall(version_pattern, file.read_text())}
-    charts = [yaml.safe_load(path.read_text()) for path in ROOT.glob("charts/*/Chart.yaml")]
-    assert mentioned | {chart["version"] for chart in charts} == {version}
 
 
 def test_docs_do_not_require_standalone_kustomize():

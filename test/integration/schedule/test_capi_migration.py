@@ -31,7 +31,7 @@ def test_five_spot_machine_is_reported_and_kept_until_it_is_adopted(world, is_op
     world.run(30)
     reason, message = world.reported()
     assert reason == "ForeignObject"
-    assert "migrate-from-5-spot.md" in message
+    assert "integrations/migrate-from-5-spot." in message
     assert {target for _, target in world.writes()} == {"scheduledmachines/web"}
 
     world.set_window(is_open=True)

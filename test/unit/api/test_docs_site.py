@@ -1,13 +1,18 @@
 """The documentation site, the CLI reference and the README."""
 
+import ast
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 from doc_snippets import DOCS
 
+from homelab_autoscaler.addresses import docs_link
+
 ROOT = DOCS.parent
+RULES = ROOT / "config/prometheus/rules.yaml"
 pytestmark = pytest.mark.timeout(300)
 
 
@@ -16,17 +21,49 @@ def run_python(*arguments):
     assert done.returncode == 0, done.stderr
 
 
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("site")
+    run_python("-m", "mkdocs", "build", "--strict", f"--site-dir={folder}")
+    return folder
+
+
 @pytest.mark.slow
-def test_site_builds_strictly_and_loads_no_external_resources(tmp_path):
-    run_python("-m", "mkdocs", "build", "--strict", f"--site-dir={tmp_path}")
-    foreign = re.compile(r"""(?:<(?!a )\w+ [^>]*\b(?:src|href)=|url\(|@import )["']?(?:https?:)?//[\w.]+""")
-    for path in (*tmp_path.rglob("*.html"), *tmp_path.rglob("*.css"), *tmp_path.rglob("*.svg")):
+def test_site_builds_strictly_and_loads_no_external_resources(site):
+    foreign = re.compile(
+        r"""(?:<(?!a |link rel="canonical")\w+ [^>]*\b(?:src|href)=|url\(|@import )["']?(?:https?:)?//[\w.]+"""
+    )
+    for path in (*site.rglob("*.html"), *site.rglob("*.css"), *site.rglob("*.svg")):
         text = path.read_text("utf-8")
         assert foreign.findall(text) == [], path.name
         assert not re.search(r"<p>(```|\|)", text), f"{path.name}: a block or a table was not understood"
-    steps = (tmp_path / "guides/kustomize.html").read_text("utf-8")
+    steps = (site / "guides/kustomize.html").read_text("utf-8")
     assert "<ol start" not in steps, "steps with blocks in them stay one list"
-    assert "<title>CLI reference" in (tmp_path / "reference/cli.html").read_text("utf-8")
+    assert "<title>CLI reference" in (site / "reference/cli.html").read_text("utf-8")
+
+
+@pytest.mark.slow
+def test_links_in_messages_and_alerts_resolve_in_the_site(site):
+    code = "".join(path.read_text("utf-8") for path in ROOT.glob("homelab_autoscaler/**/*.py"))
+    pages = set(re.findall(r"""docs_link\(["'](.+?)["']""", code))
+    runbooks = re.findall(r"runbook_url: \S*?([\w-]+/[\w-]+)\.\w+(#\w+)", RULES.read_text("utf-8"))
+    assert pages
+    assert runbooks
+    for page in pages | {f"{name}.md{anchor}" for name, anchor in runbooks}:
+        path, _, anchor = docs_link(page, f"{site}/").partition("#")
+        html = Path(path).read_text("utf-8")
+        assert not anchor or f'id="{anchor}"' in html, page
+
+
+def test_messages_name_pages_only_with_docs_link():
+    found = []
+    for path in ROOT.glob("homelab_autoscaler/**/*.py"):
+        if "docs/" in (text := path.read_text("utf-8")):
+            nodes = list(ast.walk(ast.parse(text)))
+            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+            strings = (node for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+            found += [f"{path}:{node.lineno}" for node in strings if re.search(r"\bdocs/\S+\.md", str(node.value))]
+    assert found == [], "use homelab_autoscaler.addresses.docs_link, which links to the site once it has an address"
 
 
 @pytest.mark.slow

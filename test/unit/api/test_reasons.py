@@ -136,7 +136,7 @@ def test_anchors_are_unique():
 
 def test_every_link_to_the_page_has_an_anchor():
     sources = [*(ROOT / "docs").rglob("*.md"), ROOT / "config" / "prometheus" / "rules.yaml"]
-    links = {name for path in sources for name in re.findall(r"reasons\.md#(\w+)\b(?!-)", path.read_text("utf-8"))}
+    links = {name for path in sources for name in re.findall(r"reasons\.\w+#(\w+)\b(?!-)", path.read_text("utf-8"))}
     assert links
     assert without_anchor(links) == set()
 

@@ -6,6 +6,7 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.commands import manager
 from homelab_autoscaler.cli.errors import CommandExitCode, UsageError
 from homelab_autoscaler.cli.settings_flags import flag_name, read_settings, with_settings_flags
@@ -43,7 +44,7 @@ def test_manager_help_shows_at_most_20_flags_and_names_the_reference():
     shown = set(re.findall(r"^  (?:-\w, )?(--[a-z-]+)", text, re.MULTILINE)) - {"--help"}
     assert {"--dry-run", "--namespace", "--job-timeout"} <= shown
     assert len(shown) <= 20
-    assert "docs/reference/settings.md" in text
+    assert docs_link("reference/settings.md") in text
 
 
 def test_command_receives_settings_flags_and_its_own_options(app, received):

@@ -41,13 +41,16 @@ def test_help_lists_at_most_15_targets():
     assert 0 < len(run("make", "--no-print-directory", "help").splitlines()) <= 15
 
 
-def test_release_workflow_scans_every_platform_before_it_publishes_and_signs():
-    steps = yaml.safe_load((WORKFLOWS / "release.yml").read_text("utf-8"))["jobs"]["release"]["steps"]
-    before, _, after = "\n".join(step.get("run", "") for step in steps).partition("make publish ")
-    published = re.search(r"PLATFORM=(\S+) SIGN=keyless", after)[1].split(",")
-    assert "make scan-dependencies" in before
-    assert set(re.findall(r"image-archive scan-image PLATFORM=(\S+)", before)) == set(published)
-    assert not [step for step in steps if step.get("continue-on-error")]
+def test_release_workflow_publishes_only_after_all_earlier_steps_have_passed():
+    jobs = yaml.safe_load((WORKFLOWS / "release.yml").read_text("utf-8"))["jobs"]
+    assert {name: job.get("needs") for name, job in jobs.items()} == {
+        "stage": None,
+        "finish": "stage",
+        "docs": "finish",
+    }
+    assert "if" not in jobs["finish"]
+    assert jobs["stage"]["steps"][-1]["run"].startswith("make release-draft ")
+    assert not [step for job in jobs.values() for step in (job, *job["steps"]) if step.get("continue-on-error")]
 
 
 def test_every_action_is_pinned_to_a_commit():
