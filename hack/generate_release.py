@@ -107,9 +107,9 @@ def rendered(release: Release) -> dict[Path, str]:
 
     pages = find("README.md", "docs/**/*.md")
     guides = sorted({*pages, *find("examples/**/*.yaml")} - {*find(*OWN_IMAGE_PAGES)})
-    registry = r"()(?:registry\.example/me|ghcr\.io/[\w.-]+/[\w.-]+)(?=/(?:charts|homelab-autoscaler)\b)"
+    registry = r"()(?:registry\.example/me|ghcr\.io/[\w.-]+/[\w.-]+)(?=/(?:charts\s|(?:charts/)?homelab-))"
     replace(guides, registry, release.registry)
-    chart = r"(\bhelm \w+ (?:--install )?[\w-]+ )(?:oci://\S+/)?charts/([\w-]+)(?: --version \d\S*|(?= -(?!-version)))"
+    chart = r"(\bhelm \w+ (?:--install )?[\w-]+ )(?:oci://\S+/)?charts/(homelab-\w+)(?: --version \d\S*)?"
     replace(guides, chart, lambda match, _: release.chart(match[2]))
     block = r"^(<!-- (\w+): from hack/release_text.toml -->\n)[\s\S]*?(?=<!-- end -->)"
     replace(pages, block, lambda match, page: release.text(match[2], page))

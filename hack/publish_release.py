@@ -60,13 +60,13 @@ class Target:
     def published(self, absent: str = "MANIFEST_UNKNOWN") -> dict[str, str]:
         """Return the digests that have the version's tag. Exit on an error that does not match `absent`."""
         digests = {}
-        for key, repository in self.repositories.items() if self.tag else ():
+        for key, repository in self.repositories.items():
             try:
                 digests[key] = self.crane("digest", f"{repository}:{self.version}").split()[-1]
             except SystemExit as failure:
                 if not re.search(absent, str(failure)):
                     raise
-        return digests
+        return digests if self.tag else {}  # A trial run replaces the previous one.
 
 
 def stage(target: Target, options: argparse.Namespace, flags: list[str]) -> None:
@@ -118,9 +118,11 @@ def draft(target: Target) -> None:
     """Upload FOLDER to a draft release, which replaces the draft of an earlier run."""
     if not (FOLDER / DIGESTS).exists():
         sys.exit(f"{FOLDER / DIGESTS} does not exist. Run `make release-stage` first.")
+    if target.published():
+        sys.exit(f"{target.version} is already published in the registry. `make release-finish` completes the release.")
     state = _release_state(target)
-    if state == "published" or target.published():
-        sys.exit(f"{target.release} is already published, and must not change. Release a new version instead.")
+    if state == "published":
+        sys.exit(f"GitHub already has a release {target.release}. If you created it manually, delete it and run again.")
     if state == "draft":
         run("gh", "release", "delete", target.release, "--yes")
     flags = [

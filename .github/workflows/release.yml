@@ -25,6 +25,9 @@ jobs:
       packages: write # Push the image and the charts.
       id-token: write # Sign without a key.
       attestations: write # Store the provenance.
+    outputs:
+      # A deployment fails if its run has two artifacts with the same name.
+      site: site-${{ github.run_attempt }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -36,6 +39,11 @@ jobs:
         with:
           init-shell: none
       - run: make test docs
+      - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
+        with:
+          name: site-${{ github.run_attempt }}
+          path: build/site
+          retention-days: 30
       - name: Install Buildah and emulation for arm64
         run: |
           sudo apt-get update -qq
@@ -111,31 +119,18 @@ jobs:
 
   docs:
     name: Publish the documentation site
-    needs: finish
+    needs: [stage, finish]
     if: github.event_name == 'push' && !contains(github.ref_name, '-')
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
-      contents: read
       pages: write # Deploy the site.
       id-token: write # Prove the origin of the deployment.
     environment:
       name: github-pages
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
-        with:
-          python-version: "3.11"
-      - run: make docs
-      # A deployment fails if its run has two artifacts with the same name.
-      - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
-        with:
-          name: site-${{ github.run_attempt }}
-          path: build/site
       - uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0
         id: deploy
         with:
-          artifact_name: site-${{ github.run_attempt }}
+          artifact_name: ${{ needs.stage.outputs.site }}

@@ -8,7 +8,7 @@ import yaml
 
 DOCS = Path(__file__).parents[2] / "docs"
 _BLOCK = re.compile(r"^( *)```(\w*)\n(.*?)^\1```", re.MULTILINE | re.DOTALL)
-_PUBLISHED_CHART = re.compile(r"oci://\S+/(charts/[\w-]+) --version \S+")
+_PUBLISHED_CHART = re.compile(r"oci://\S+/(charts/homelab-\w+) --version \S+")
 
 
 def code_blocks(page, *languages, nested=False):

@@ -83,8 +83,8 @@ class GitHubReleases:
                 self.send_response_only(status)
                 self.send_header("Content-Type", "application/json")
                 self.send_header("Content-Length", str(len(data)))
-                self.end_headers()
-                with contextlib.suppress(BrokenPipeError):  # gh cancels the slower of two lookups.
+                with contextlib.suppress(ConnectionError):  # gh cancels the slower of two lookups.
+                    self.end_headers()
                     self.wfile.write(data)
 
             do_GET = do_POST = do_PATCH = do_DELETE = respond  # noqa: N815

@@ -43,11 +43,7 @@ def test_help_lists_at_most_15_targets():
 
 def test_release_workflow_publishes_only_after_all_earlier_steps_have_passed():
     jobs = yaml.safe_load((WORKFLOWS / "release.yml").read_text("utf-8"))["jobs"]
-    assert {name: job.get("needs") for name, job in jobs.items()} == {
-        "stage": None,
-        "finish": "stage",
-        "docs": "finish",
-    }
+    assert (jobs["finish"]["needs"], jobs["docs"]["needs"]) == ("stage", ["stage", "finish"])
     assert "if" not in jobs["finish"]
     assert jobs["stage"]["steps"][-1]["run"].startswith("make release-draft ")
     assert not [step for job in jobs.values() for step in (job, *job["steps"]) if step.get("continue-on-error")]
