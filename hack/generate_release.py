@@ -110,6 +110,8 @@ def rendered(release: Release) -> dict[Path, str]:
     registry = r"()(?:registry\.example/me|ghcr\.io/[\w.-]+/[\w.-]+)(?=/(?:charts\s|(?:charts/)?homelab-))"
     replace(guides, registry, release.registry)
     chart = r"(\bhelm \w+ (?:--install )?[\w-]+ )(?:oci://\S+/)?charts/(homelab-\w+)(?: --version \d\S*)?"
+    # A migration from Kustomize compares objects, so its chart must not add a digest to the image.
+    guides.remove(ROOT / "docs/guides/kustomize.md")
     replace(guides, chart, lambda match, _: release.chart(match[2]))
     block = r"^(<!-- (\w+): from hack/release_text.toml -->\n)[\s\S]*?(?=<!-- end -->)"
     replace(pages, block, lambda match, page: release.text(match[2], page))

@@ -79,9 +79,10 @@ class GitHubReleases:
                 status, content = answer(
                     self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0))
                 )
-                data = content if isinstance(content, bytes) else json.dumps(content).encode()
+                is_file = isinstance(content, bytes)
+                data = content if is_file else json.dumps(content).encode()
                 self.send_response_only(status)
-                self.send_header("Content-Type", "application/json")
+                self.send_header("Content-Type", "application/octet-stream" if is_file else "application/json")
                 self.send_header("Content-Length", str(len(data)))
                 with contextlib.suppress(ConnectionError):  # gh cancels the slower of two lookups.
                     self.end_headers()

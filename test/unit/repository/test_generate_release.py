@@ -4,6 +4,7 @@ import re
 import subprocess
 import sys
 import zipfile
+from pathlib import Path
 
 import pytest
 import yaml
@@ -54,7 +55,7 @@ def test_one_command_switches_to_the_published_addresses_and_back(tmp_path):
     copy.generate("--check")
     assert files_with(r"98\.0\.0|No image has been published|runbook_url: '?docs/") == []
     own_image = r"registry\.example/me/(charts|homelab)|helm .* charts/homelab"
-    assert set(files_with(own_image)) <= {"docs/getting-started/install.md", "docs/guides/image.md"}
+    assert {Path(name).name for name in files_with(own_image)} <= {"install.md", "image.md", "kustomize.md"}
     assert not re.search(r"docs/\S+\.md", copy.read("docs/reference/cli.md"))
     chart = yaml.safe_load(copy.read("charts/homelab-autoscaler/Chart.yaml"))
     assert (chart["home"], chart["sources"], chart["appVersion"]) == (SITE, [SOURCE], "99.0.0")
