@@ -32,6 +32,10 @@ _GLOBAL_FLAG: Final = re.compile(
 )
 """The flags that kubectl also accepts before the command."""
 
+_DOCS_URL: Final = re.compile(r"https://\S+\.html\S*")
+_HIDDEN_LINK: Final = "\N{OBJECT REPLACEMENT CHARACTER}"
+"""Stands in for a URL while the text is wrapped, which would split the URL."""
+
 
 def split_examples(help_text: str | None) -> tuple[str, str]:
     """Return a command's description and its examples, both without indentation."""
@@ -53,8 +57,14 @@ def argument_name(argument: Any) -> str:
 
 
 def _write_help(command: LeafCommand | CommandGroup, ctx: Any, formatter: Any) -> None:
+    links: list[str] = []
+
+    def hide_links(text: str) -> str:
+        links.extend(_DOCS_URL.findall(text))
+        return _DOCS_URL.sub(_HIDDEN_LINK, text)
+
     description, examples = split_examples(command.help)
-    formatter.write_text(as_invoked(description))
+    formatter.write_text(hide_links(as_invoked(description)))
     if examples:
         formatter.write(f"\nExamples:\n{as_invoked(textwrap.indent(examples, '  '))}\n")
     formatter.write(f"\nUsage:\n  {' '.join([ctx.command_path, *command.collect_usage_pieces(ctx)])}\n")
@@ -75,7 +85,8 @@ def _write_help(command: LeafCommand | CommandGroup, ctx: Any, formatter: Any) -
     for heading, rows in sections.items():
         if rows and heading != ADVANCED_HEADING:
             with formatter.section(heading):
-                formatter.write_dl(rows, col_max=32)
+                formatter.write_dl([(name, hide_links(text)) for name, text in rows], col_max=32)
+    formatter.buffer[:] = [re.sub(_HIDDEN_LINK, lambda _: links.pop(0), part) for part in formatter.buffer]
     if isinstance(command, CommandGroup):
         formatter.write(f'\nUse "{ctx.command_path} COMMAND --help" for more information about a command.\n')
 

@@ -57,6 +57,8 @@ def test_one_command_switches_to_the_published_addresses_and_back(tmp_path):
     own_image = r"registry\.example/me/(charts|homelab)|helm .* charts/homelab"
     assert {Path(name).name for name in files_with(own_image)} <= {"install.md", "image.md", "kustomize.md"}
     assert not re.search(r"docs/\S+\.md", copy.read("docs/reference/cli.md"))
+    help_text = copy.run(sys.executable, "-m", "homelab_autoscaler.cli", "init", "--help").stdout
+    assert f"{SITE}guides/power/http-recipes.html" in help_text, "wrapping does not split a link"
     chart = yaml.safe_load(copy.read("charts/homelab-autoscaler/Chart.yaml"))
     assert (chart["home"], chart["sources"], chart["appVersion"]) == (SITE, [SOURCE], "99.0.0")
 
