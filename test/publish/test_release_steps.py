@@ -25,6 +25,14 @@ PLATFORM = os.environ.get("PLATFORM") or {"x86_64": "linux/amd64", "aarch64": "l
 SCANNER = """case $1 in dir:*) ls "${1#dir:}" ;; *) echo image ;; esac >>build/scanned
 ! tail -1 build/scanned | grep -qx "$FINDING_IN"
 """
+SMALL_DOCKERFILE = """ARG BASE=python:3.11-slim
+FROM ${BASE} AS platform-check
+FROM scratch
+COPY sbom.json /venv/sbom.cdx.json
+ARG REVISION
+LABEL revision=${REVISION}
+"""
+"""Saves time in the tests that do not depend on the content of the image."""
 
 
 class Workflow:
@@ -82,6 +90,9 @@ def workflow(tmp_path, tmp_path_factory):
     with local_registry("127.0.0.1", tmp_path) as host, github.serve(tmp_path_factory.mktemp("gh")) as variables:
         copy.environment |= variables | {"COSIGN_PASSWORD": "", "UV_PUBLISH_URL": f"http://{host}/no-index"}
         copy.run("cosign", "generate-key-pair", f"--output-key-prefix={tmp_path}/cosign")
+        (copy.root / "Dockerfile").write_text(SMALL_DOCKERFILE)
+        (copy.root / ".dockerignore").write_text("*\n!sbom.json\n")
+        (copy.root / "sbom.json").write_text("{}")
         (tmp_path / "scan").write_text(SCANNER)
         yield Workflow(copy, f"{host}/lab", github, tmp_path)
 
@@ -98,6 +109,7 @@ def test_trial_run_signs_everything_and_publishes_no_version(workflow):
 
 def test_release_candidate_has_its_version_in_every_artifact(workflow):
     version = f"{VERSION}-rc.1"
+    workflow.copy.run("git", "restore", "Dockerfile", ".dockerignore")
     workflow.run(f"v{version}")
 
     workflow.assert_signed(version)
