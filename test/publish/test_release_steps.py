@@ -29,8 +29,6 @@ SMALL_DOCKERFILE = """ARG BASE=python:3.11-slim
 FROM ${BASE} AS platform-check
 FROM scratch
 COPY sbom.json /venv/sbom.cdx.json
-ARG REVISION
-LABEL revision=${REVISION}
 """
 """Saves time in the tests that do not depend on the content of the image."""
 
@@ -137,6 +135,7 @@ def test_failed_runs_can_be_repeated_and_never_change_a_published_version(workfl
 
     # Nothing has the version yet, so the tag may move to another commit.
     abandoned = workflow.tagged("staging")
+    (workflow.copy.root / "sbom.json").write_text('{"version": 2}')
     workflow.copy.commit()
     workflow.make("stage", tag)
     workflow.make("draft", tag)
