@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -142,7 +143,10 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         log_text = (tmp_path / "homelab-autoscaler.log").read_text()
         assert f"{POOLS_NAMESPACE}/rack-1" in log_text
         assert before <= object_uids(world)
-        releases.rollback(MANAGER, version=3, **WAIT)
+        with pytest.raises(helm.HelmError, match="has no deployed releases"):
+            releases.upgrade(CHART, MANAGER, values, **WAIT)
+        world.shell(re.search(r"helm rollback .*", log_text)[0])
+        assert container(world).image.endswith(":0.0.1")
         releases.upgrade(CHART, MANAGER, values, **WAIT)
         assert not container(world).image.endswith(":0.0.1")
 

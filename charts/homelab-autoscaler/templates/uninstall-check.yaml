@@ -85,6 +85,7 @@ spec:
           args:
             - --own-namespace={{ .Release.Namespace }}
             - --deployment={{ include "homelab-autoscaler.fullname" . }}
+            - --helm-revision={{ .Release.Name }} {{ .Release.Revision }}
           env: {{ toJson .Values.extraEnv }}
           terminationMessagePolicy: FallbackToLogsOnError
           resources: {{ toJson .Values.resources }}

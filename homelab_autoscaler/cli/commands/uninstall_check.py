@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import CUSTOM_RESOURCES, ContextOption, KubeconfigOption, open_cluster
 from homelab_autoscaler.cli.errors import CommandError
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 _MAX_LISTED: Final = 20
 _UNINSTALL_INSTRUCTIONS: Final = """
-First stop Cluster Autoscaler. Then, to power off the machines in namespace {pools}, delete them and wait:
+To power off the machines in namespace {pools}, delete them and wait:
 
   kubectl -n {pools} delete scheduledmachines,nodes.infra.homecluster.dev --all
 
@@ -42,12 +42,19 @@ Before you uninstall, save the list of machines that are still on:
   homelab-autoscaler status --on --namespace {pools}
 """
 """A template. `pools` is a namespace with remaining objects, and `own` is the manager's namespace."""
+_HELM_INSTRUCTIONS: Final = """\
+The operator is still running, but Helm now has the status "uninstalling" and rejects upgrades. Run `helm uninstall`
+again when these objects are gone. Or, to keep the operator, run:
+
+  helm rollback {revision} -n {own}
+"""
 
 
 def uninstall_check(
     *,
     own_namespace: Annotated[str, typer.Option(help="The operator's namespace.")] = names.DEFAULT_NAMESPACE,
     deployment: Annotated[str, typer.Option(help="The name of the operator's Deployment.")] = MANAGER,
+    helm_revision: Annotated[str, typer.Option(hidden=True)] = "",  # The chart's hook passes "RELEASE REVISION".
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
     namespace: Annotated[
@@ -80,6 +87,7 @@ def uninstall_check(
             )
             if _needs_manager(obj)
         ]
+        pools = list_if_served(cluster.client, Group, namespace)
     if not remaining:
         typer.echo("No objects depend on the operator. You can uninstall it.")
         return
@@ -88,9 +96,13 @@ def uninstall_check(
         typer.echo(f"{obj.resource.group_resource} {obj.namespace}/{obj.name}")
     if len(remaining) > _MAX_LISTED:
         typer.echo(f"and {len(remaining) - _MAX_LISTED} more")
+    if any(pool.reports_connected_autoscaler for pool in pools):
+        typer.echo("\nFirst stop Cluster Autoscaler, which would request machines again.")
     for pools_namespace in sorted({obj.namespace for obj in remaining}):
         instructions = _UNINSTALL_INSTRUCTIONS.format(pools=pools_namespace, own=own_namespace, deployment=deployment)
         typer.echo(as_invoked(instructions))
+    if helm_revision:
+        typer.echo(_HELM_INSTRUCTIONS.format(revision=helm_revision, own=own_namespace))
     raise CommandError(
         "do not uninstall yet. Only the operator powers off these machines and removes these finalizers."
     )

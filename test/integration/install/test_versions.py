@@ -1,5 +1,6 @@
 """Tests of version skew between the manager and the CRDs, and of rollback, uninstall and restore."""
 
+import json
 import shutil
 import subprocess
 import sys
@@ -108,9 +109,19 @@ def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path,
         uninstall_check(kubeconfig=world.kubeconfig)
     output = capsys.readouterr().out
     assert all(f"{POOLS_NAMESPACE}/{name}\n" in output for name in (group.name, "rack-1", "rack-2"))
+    assert "Cluster Autoscaler" not in output
     page = " ".join((DOCS / "guides/uninstall.md").read_text().split())
     assert [line for line in output.splitlines() if line.startswith("  ") and line.strip() not in page] == []
     commands = output.partition("remove the finalizers:")[2].partition("Before you uninstall")[0]
+
+    connected = {"type": "AutoscalerConnected", "status": "True", "reason": "Connected", "message": ""}
+    status = json.dumps({"status": {"conditions": [connected | {"lastTransitionTime": "2026-01-01T00:00:00Z"}]}})
+    world.kubectl(
+        "patch", "-n", POOLS_NAMESPACE, "groups", group.name, "--subresource=status", "--type=merge", "-p", status
+    )
+    with pytest.raises(CommandError):
+        uninstall_check(kubeconfig=world.kubeconfig)
+    assert "First stop Cluster Autoscaler" in capsys.readouterr().out
 
     # An operator that is still running would power off the machines whose claims are deleted.
     world.create_manager_pod()
