@@ -5,9 +5,10 @@ A command's module is imported only when that command runs. This keeps `--help` 
 
 from __future__ import annotations
 
-import importlib
+import importlib.util
 import platform
 import re
+import sys
 from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple, TypeVar
 
 import typer
@@ -100,8 +101,10 @@ class RootGroup(CommandGroup):
         return [*COMMANDS, *STANDALONE_COMMANDS]
 
     def summaries(self) -> list[tuple[str, str, str]]:
-        """Return the name, the heading and the summary of each command, without importing any of them."""
-        return [(name, entry.heading, entry.summary) for name, entry in (COMMANDS | STANDALONE_COMMANDS).items()]
+        """Return the name, the heading and the summary of each command that can run here, without importing it."""
+        can_run = {"demo": importlib.util.find_spec("homelab_simulation"), "agent": sys.platform == "linux"}
+        entries = (COMMANDS | STANDALONE_COMMANDS).items()
+        return [(name, entry.heading, entry.summary) for name, entry in entries if can_run.get(name, True)]
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         """Import and return the named command, or None if it does not exist."""
@@ -128,8 +131,9 @@ class RootGroup(CommandGroup):
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Return the command that the arguments name, or fail with a suggestion."""
-        name, known = args[0], self.list_commands(ctx)
-        if name not in known and not ctx.resilient_parsing:
+        name = args[0]
+        if name not in self.list_commands(ctx) and not ctx.resilient_parsing:
+            known = [command for command, _, _ in self.summaries()]
             hint = f'Did you mean "{_SUGGESTIONS[name]}"?' if name in _SUGGESTIONS else did_you_mean(name, known)
             ctx.fail(f'Unknown command "{name}". {hint}'.strip())
         return super().resolve_command(ctx, args)

@@ -71,6 +71,8 @@ def run(command: Sequence[str]) -> int:
 
 
 def _is_in_foreground() -> bool:
+    if not hasattr(os, "tcgetpgrp"):  # Windows sends Ctrl-C to all processes of the console.
+        return True
     try:
         with Path("/dev/tty").open("rb", buffering=0) as terminal:
             return os.tcgetpgrp(terminal.fileno()) == os.getpgrp()

@@ -47,6 +47,16 @@ class UsageError(CommandError):
         super().__init__(message, CommandExitCode.USAGE)
 
 
+class MissingLibraryError(CommandError):
+    """The CLI was installed without the extra `drivers`, which has the optional libraries."""
+
+    def __init__(self, error: ModuleNotFoundError) -> None:
+        super().__init__(
+            f"this command needs the Python package {error.name}, which is not installed. "
+            "In a clone of the repository, run: pipx install --force '.[drivers]'"
+        )
+
+
 def warn(message: str) -> None:
     """Print a warning on stderr, unless the message is empty."""
     if message:

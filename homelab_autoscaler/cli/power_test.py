@@ -74,8 +74,9 @@ def clean_up_on_signals() -> None:
     def stop(signal_number: int, _frame: object) -> None:
         raise SystemExit(_SIGNAL_EXIT_BASE + signal_number)
 
-    for signal_number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(signal_number, stop)
+    signal.signal(signal.SIGTERM, stop)
+    if hasattr(signal, "SIGHUP"):  # Windows lacks it.
+        signal.signal(signal.SIGHUP, stop)
 
 
 class PowerCycleRunner:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import os
 import signal
+import socket
 import threading
 from typing import TYPE_CHECKING
 
@@ -18,16 +18,16 @@ def on_termination(callback: Callable[[], None]) -> None:
     the same lock. Python also runs a handler only when the main thread wakes up, and the kernel can deliver the signal
     to another thread. So this reads https://docs.python.org/3/library/signal.html#signal.set_wakeup_fd instead.
     """
-    reader, writer = os.pipe()
-    os.set_blocking(writer, False)
+    reader, writer = socket.socketpair()  # Windows accepts no pipe here.
+    writer.setblocking(False)
 
     def dispatch() -> None:
-        while received := os.read(reader, 1):
+        while received := reader.recv(1):
             if signal.getsignal(received[0]) is _leave_to_thread:
                 callback()
 
     threading.Thread(target=dispatch, name="signals", daemon=True).start()
-    signal.set_wakeup_fd(writer)
+    signal.set_wakeup_fd(writer.detach())
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, _leave_to_thread)
 

@@ -41,6 +41,8 @@ def main(arguments: Sequence[str]) -> int:
     """Run the agent. Return 0 after a stop signal, or 2 if the arguments or configuration are invalid."""
     options = _build_parser().parse_args(arguments)
     _configure_logs()
+    if not sys.platform.startswith("linux"):
+        return _usage_error("the agent reads the processes of a Linux node. Run it on the node.")
     if options.dry_run:
         return _dry_run(options, own_arguments=" ".join(arguments).encode())
     if options.match:

@@ -21,7 +21,7 @@ from homelab_autoscaler.cli.connection import (
     NamespaceOption,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.errors import CommandError, MissingLibraryError, UsageError
 from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
@@ -101,7 +101,7 @@ def home_assistant(
         from homelab_autoscaler.home_assistant.broker import Broker  # noqa: PLC0415
         from homelab_autoscaler.power.transport.mqtt_client import split_broker_url  # noqa: PLC0415
     except ModuleNotFoundError as error:
-        raise CommandError("this command needs paho-mqtt. Run `pip install 'homelab-autoscaler[mqtt]'`.") from error
+        raise MissingLibraryError(error) from error
     try:
         address = split_broker_url(broker) if re.fullmatch(BROKER_PATTERN, broker) else None
     except ValueError:

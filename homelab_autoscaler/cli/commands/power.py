@@ -24,7 +24,7 @@ from homelab_autoscaler.cli.connection import (
     NamespaceOption,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import CommandError, CommandExitCode, UsageError
+from homelab_autoscaler.cli.errors import CommandError, CommandExitCode, MissingLibraryError, UsageError
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data, print_table
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.power_test import PowerCycleRunner, clean_up_on_signals
@@ -203,9 +203,7 @@ def hostkey(
     try:
         from homelab_autoscaler.power.drivers.ssh import fetch_host_key  # noqa: PLC0415 - optional dependency
     except ModuleNotFoundError as error:
-        raise CommandError(
-            f"this command needs {error.name}, which is not installed. Run: pip install 'homelab-autoscaler[ssh]'"
-        ) from error
+        raise MissingLibraryError(error) from error
     try:
         typer.echo(fetch_host_key(host, port))
     except Exception as error:

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from homelab_api import names
 from homelab_api.names import LABEL_HOSTNAME
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.errors import MissingLibraryError
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.power.replies import describe_error
@@ -41,7 +41,7 @@ def import_asyncssh() -> ModuleType:
     try:
         import asyncssh  # noqa: PLC0415 - optional dependency
     except ModuleNotFoundError as error:
-        raise CommandError("SSH support is not installed. Run: pip install 'homelab-autoscaler[ssh]'") from error
+        raise MissingLibraryError(error) from error
     return asyncssh
 
 

@@ -83,7 +83,8 @@ class HttpServer:
 
     def run(self, stop: StopSignal) -> None:
         """Serve until `stop` is set, then close all connections and wait for the worker threads."""
-        asyncio.run(self._serve(stop))
+        with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:  # Windows' default lacks `add_reader`.
+            runner.run(self._serve(stop))
 
     async def _serve(self, stop: StopSignal) -> None:
         asyncio.get_running_loop().set_default_executor(self._executor)

@@ -114,3 +114,13 @@ def test_plugin_name_replaces_commands_but_not_object_names(monkeypatch):
     text = as_invoked("Run `homelab-autoscaler doctor`, then helm uninstall homelab-autoscaler -n lab")
 
     assert text == "Run `kubectl homelab doctor`, then helm uninstall homelab-autoscaler -n lab"
+
+
+def test_missing_library_is_installed_from_the_clone_instead_of_a_package_index():
+    script = "import sys; sys.modules['asyncssh'] = None; from homelab_autoscaler.cli.__main__ import main; main()"
+    command = [sys.executable, "-c", script, "power", "hostkey", "127.0.0.1"]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)
+    assert "asyncssh" in result.stderr
+    assert result.stderr.endswith("pipx install --force '.[drivers]'\n")
+    sources = Path(homelab_autoscaler.__file__).parent.rglob("*.py")
+    assert [path for path in sources if "homelab-autoscaler[" in path.read_text(encoding="utf-8")] == []

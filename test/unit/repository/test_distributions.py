@@ -56,8 +56,15 @@ def test_demo_without_simulation_package_prints_install_hint(run_operator_wheel)
     assert result.stdout == ""
 
 
+@pytest.mark.slow
+def test_help_does_not_offer_the_demo_without_simulation_package(run_operator_wheel):
+    help_text = run_operator_wheel("--help").stdout
+    assert "  init " in help_text
+    assert "demo" not in help_text
+
+
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("arguments", [(), ("demo",), ("manager",)], ids=" ".join)
+@pytest.mark.parametrize("arguments", [("demo",), ("manager",)], ids=" ".join)
 def test_help_works_without_simulation_package(run_operator_wheel, arguments):
     result = run_operator_wheel(*arguments, "--help")
     assert result.returncode == 0, result.stderr
