@@ -462,7 +462,7 @@ test-publish-tools: $(TEST_ENV) publish-tools
 # Publish to a local registry, verify the signatures and run the release steps (needs micromamba).
 .PHONY: test-publish
 test-publish: test-publish-tools
-	@$(PUBLISH_PATH) $(BIN)/python -m pytest -m image test/publish$(if $(TEST_REGISTRY),/test_publish.py)
+	@$(PUBLISH_PATH) $(BIN)/python -m pytest -m image test/publish
 
 # Write all manifests to dist/install.yaml (IMAGE=name:tag).
 .PHONY: installer

@@ -37,6 +37,7 @@ ROLLOUT_TIMEOUT = 300
 SCHEDULING_TIMEOUT = 30
 """Seconds for which a pod may fit on no node, for example because the pod that it replaces is still stopping."""
 PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")
+FAILURES = (*PULL_FAILURES, "CrashLoopBackOff")
 _REVISION = "deployment.kubernetes.io/revision"
 _AGAIN = "Then run the same command again."
 
@@ -167,11 +168,7 @@ class Release:
     def roll_out(self, repository: str, digest: str) -> str:
         """Run the image, and return the chart's notes. Exit if that fails, after restoring the running version."""
         earlier = [entry["revision"] for entry in self._history() if entry["status"] in {"deployed", "superseded"}]
-        stuck = [
-            pod["metadata"]["name"]
-            for pod in self._operator("pods")
-            if _waiting(pod).get("reason", "").endswith("BackOff")
-        ]
+        stuck = [pod["metadata"]["name"] for pod in self._operator("pods") if _waiting(pod).get("reason") in FAILURES]
         image = f"--set-string=image.repository={repository},image.tag={project_version()},image.digest={digest}"
         try:
             notes = self.apply(image)["info"]["notes"]

@@ -47,15 +47,15 @@ def local_registry(address: str, folder: Path) -> Iterator[str]:
 
 @contextlib.contextmanager
 def published_release(engine: str, address: str, node_shells: list[list[str]]) -> Iterator[dict[str, str]]:
-    """Publish and sign a release, and check it with test/publish.
+    """Run `make publish` with a new registry, and let the nodes pull from it.
 
-    Yield the E2E_ variables that install it, and the variables with which `make install` uses the same registry.
+    Yield the E2E_ variables that install the published chart, and the variables with which `make install` uses the same registry.
     Each of `node_shells` is a command that runs the script from its standard input on one node.
     """
     with tempfile.TemporaryDirectory() as folder, local_registry(address, Path(folder)) as host:
         registry = f"{host}/lab"
-        command = ["make", "test-publish", f"ENGINE={engine}"]
-        subprocess.run(command, cwd=ROOT, env=os.environ | {"TEST_REGISTRY": registry}, check=True)
+        command = ["make", "publish", f"REGISTRY={registry}", "INSECURE=1", f"ENGINE={engine}", f"DIST={folder}"]
+        subprocess.run(command, cwd=ROOT, check=True)
         for shell in node_shells:
             subprocess.run(shell, input=f"host={host}\n{_TRUST_REGISTRY}", text=True, check=True)
         yield {

@@ -42,10 +42,8 @@ def test_power_test_completes(lab):
 @pytest.mark.exhaustive
 def test_claim_does_not_send_ctrl_c_to_its_command(lab):
     """Windows has already sent it, and Python cannot send it there."""
-    assert (
-        lab.run(*CLI, "claim", "rack-2", "--", "sh", "-c", "kill -INT $PPID; sleep 1; exit 7", check=False).returncode
-        == 7
-    )
+    command = ("sh", "-c", "kill -INT $PPID; sleep 1; exit 7")
+    assert lab.run(*CLI, "claim", "rack-2", "--", *command, check=False).returncode == 7
 
 
 @pytest.mark.exhaustive

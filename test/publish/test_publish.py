@@ -1,7 +1,6 @@
 """`make publish` with a real registry, Helm and cosign. Run with `make test-publish`."""
 
 import base64
-import contextlib
 import json
 import os
 import runpy
@@ -53,13 +52,9 @@ class Published:
 
 @pytest.fixture(scope="module")
 def registry(tmp_path_factory):
-    """The registry that hack/kind provides in TEST_REGISTRY, or a new one on loopback."""
-    with contextlib.ExitStack() as stack:
-        local_registry = runpy.run_path(str(ROOT / "hack/kind/registry.py"))["local_registry"]
-        yield (
-            os.environ.get("TEST_REGISTRY")
-            or f"{stack.enter_context(local_registry('127.0.0.1', tmp_path_factory.mktemp('registry')))}/lab"
-        )
+    local_registry = runpy.run_path(str(ROOT / "hack/kind/registry.py"))["local_registry"]
+    with local_registry("127.0.0.1", tmp_path_factory.mktemp("registry")) as host:
+        yield f"{host}/lab"
 
 
 def publish(registry, folder, *variables):
@@ -79,7 +74,9 @@ def test_printed_command_installs_the_pushed_image_without_a_key(registry, tmp_p
     published = publish(f"{registry}/Unsigned", tmp_path)
 
     command = published.output.partition("Install with:")[2].partition("make[")[0]
-    rendered = run("sh", "-c", command.replace("helm install", "helm template")).stdout
+    rendered = run(
+        "sh", "-c", command.replace("helm install", "helm template --set clusterAutoscaler.enabled=true")
+    ).stdout
     containers = {
         container["name"]: container["image"]
         for body in yaml.load_all(rendered[rendered.index("---") :], yaml.CSafeLoader)
