@@ -100,7 +100,7 @@ else
 endif
 
 .PHONY: e2e-vm
-e2e-vm: $(TEST_ENV) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend", KVM=0 to emulate; needs root and micromamba)
+e2e-vm: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend", KVM=0 to emulate; needs root and micromamba)
 	@$(RUN_OFFLINE) --vm $(ARGS)
 
 # mypy reads the type annotations of the libraries that the operator and the examples import.
@@ -130,8 +130,15 @@ IMAGE ?= homelab-autoscaler:$(VERSION)
 IMAGE_FLAGS = $(ENGINE:%=--engine=%) $(if $(PLATFORM),--platform='$(PLATFORM)') $(BASE:%=--build-arg=BASE=%) \
 	$(SOURCE:%=--build-arg=SOURCE=%) $(BUILD_FLAGS)
 
+# HELM_FLAGS reaches the script in the environment, so its quotes are kept.
+.PHONY: install
+install: ## Build the image, install or upgrade the operator, and install the CLI (REGISTRY=registry.example/me)
+	@$(PYTHON) -c '$(CHECK_PYTHON)'
+	@$(PYTHON) hack/install.py --registry=$(REGISTRY) $(if $(filter 1,$(INSECURE)),--insecure) $(IMAGE_FLAGS)
+
+# Build the container image (IMAGE=name:tag PLATFORM=linux/arm64).
 .PHONY: image
-image: ## Build the container image (IMAGE=name:tag PLATFORM=linux/arm64)
+image:
 	@$(PYTHON) hack/image/build.py $(IMAGE) $(IMAGE_FLAGS)
 
 DIST ?= dist
@@ -422,12 +429,14 @@ SCAN := $(GRYPE)/bin/grype --config=.grype.yaml
 grype: $(INSTALLED)-installer
 	@test -x $(GRYPE)/bin/grype || $(CONDA) $(GRYPE) --no-deps grype=0.110.0
 
+LOCKS := requirements/*.lock
+
 # Grype recognises a lock file only by a name such as NAME-requirements.txt.
 # Check requirements/*.lock for known vulnerabilities (needs micromamba).
 .PHONY: scan-dependencies
 scan-dependencies: grype
 	@rm -rf build/locks && mkdir -p build/locks
-	@for lock in requirements/*.lock; do cp $$lock build/locks/$$(basename $$lock .lock)-requirements.txt; done
+	@for lock in $(LOCKS); do cp $$lock build/locks/$$(basename $$lock .lock)-requirements.txt; done
 	@$(SCAN) dir:build/locks
 
 # Check dist/image.tar from image-archive for known vulnerabilities (needs micromamba).
@@ -436,27 +445,44 @@ scan-image: grype
 	@$(SCAN) docker-archive:$(IMAGE_ARCHIVE)
 
 COSIGN := $(abspath $(VENV))/cosign
+CRANE := $(abspath $(VENV))/crane
+GH := $(abspath $(VENV))/gh
+PUBLISH_PATH := PATH="$(HELM)/bin:$(COSIGN)/bin:$(CRANE)/bin:$(GH)/bin:$$PATH:$(abspath $(BIN))"
 
 .PHONY: publish-tools
 publish-tools: helm
 	@test -x $(COSIGN)/bin/cosign || $(CONDA) $(COSIGN) --no-deps cosign=3.0.4
+	@test -x $(CRANE)/bin/crane || $(CONDA) $(CRANE) --no-deps crane=0.21.6
+	@test -x $(GH)/bin/gh || $(CONDA) $(GH) --no-deps gh=2.102.0
 
 .PHONY: test-publish-tools
 test-publish-tools: $(TEST_ENV) publish-tools
-	@command -v docker-registry >/dev/null || $(call apt,docker-registry)
+	@{ command -v docker-registry && command -v pipx; } >/dev/null || $(call apt,docker-registry pipx)
 
-# Publish to a local registry and verify the signatures (needs micromamba).
+# Publish to a local registry, verify the signatures and run the release steps (needs micromamba).
 .PHONY: test-publish
 test-publish: test-publish-tools
-	@PATH="$(HELM)/bin:$(COSIGN)/bin:$$PATH" $(BIN)/python -m pytest -m image test/publish
+	@$(PUBLISH_PATH) $(BIN)/python -m pytest -m image test/publish
 
 # Write all manifests to dist/install.yaml (IMAGE=name:tag).
 .PHONY: installer
 installer: $(PROJECT_ENV) $(INSTALLED)-kubectl
 	@$(BIN)/python hack/release.py $(IMAGE) dist
 
-# Write the release files to dist/ without publishing them (see docs/contributing/releasing.md).
-.PHONY: release
-release: $(PROJECT_ENV) $(INSTALLED)-kubectl image-archive
-	@$(BIN)/python -m hatchling build --target wheel --directory dist
-	@$(BIN)/python hack/release.py $(IMAGE) dist --archive=$(IMAGE_ARCHIVE)
+# The steps of the release workflow (REGISTRY=registry.example/me TAG=v1.2.3). Without TAG, they are a trial run.
+RELEASE = $(PUBLISH_PATH) $(BIN)/python hack/publish_release.py --registry=$(REGISTRY) --tag=$(TAG) \
+	$(if $(filter 1,$(INSECURE)),--insecure)
+
+# The other lock files contain only development tools, which are not shipped.
+.PHONY: release-stage
+release-stage: LOCKS := requirements/runtime.lock
+release-stage: $(PROJECT_ENV) $(INSTALLED)-runtime $(INSTALLED)-kubectl publish-tools scan-dependencies
+	@$(RELEASE) stage --scan='$(SCAN)' $(SIGN:%=--sign=%) $(IMAGE_FLAGS)
+
+.PHONY: release-draft
+release-draft: publish-tools
+	@$(RELEASE) draft
+
+.PHONY: release-finish
+release-finish: publish-tools
+	@$(RELEASE) finish $(if $(filter true,$(PUBLISH_WHEELS)),--upload-wheel)

@@ -1,7 +1,6 @@
 """`make publish` with a real registry, Helm and cosign. Run with `make test-publish`."""
 
 import base64
-import contextlib
 import json
 import os
 import runpy
@@ -22,11 +21,12 @@ MANIFEST_TYPES = (
     "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, "
     "application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
 )
+PLATFORM = os.environ.get("PLATFORM") or {"x86_64": "linux/amd64", "aarch64": "linux/arm64"}[os.uname().machine]
 VERIFY_FLAGS = ("--insecure-ignore-tlog", "--allow-http-registry")
 
 
 def run(*command, check=True):
-    environment = os.environ | {"COSIGN_PASSWORD": ""}
+    environment = os.environ | {"COSIGN_PASSWORD": "", "PLATFORM": PLATFORM}
     result = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
     assert not check or result.returncode == 0, result.stdout + result.stderr
     return result
@@ -49,19 +49,12 @@ class Published:
         with opener.open(urllib.request.Request(url, headers={"Accept": MANIFEST_TYPES})) as response:
             return response.headers["Docker-Content-Digest"], json.load(response)
 
-    def digests(self):
-        return dict(line.split("=") for line in (self.folder / "digests.txt").read_text().splitlines())
-
 
 @pytest.fixture(scope="module")
 def registry(tmp_path_factory):
-    """The registry that hack/kind provides in TEST_REGISTRY, or a new one on loopback."""
-    with contextlib.ExitStack() as stack:
-        local_registry = runpy.run_path(str(ROOT / "hack/kind/registry.py"))["local_registry"]
-        yield (
-            os.environ.get("TEST_REGISTRY")
-            or f"{stack.enter_context(local_registry('127.0.0.1', tmp_path_factory.mktemp('registry')))}/lab"
-        )
+    local_registry = runpy.run_path(str(ROOT / "hack/kind/registry.py"))["local_registry"]
+    with local_registry("127.0.0.1", tmp_path_factory.mktemp("registry")) as host:
+        yield f"{host}/lab"
 
 
 def publish(registry, folder, *variables):
@@ -81,7 +74,9 @@ def test_printed_command_installs_the_pushed_image_without_a_key(registry, tmp_p
     published = publish(f"{registry}/Unsigned", tmp_path)
 
     command = published.output.partition("Install with:")[2].partition("make[")[0]
-    rendered = run("sh", "-c", command.replace("helm install", "helm template")).stdout
+    rendered = run(
+        "sh", "-c", command.replace("helm install", "helm template --set clusterAutoscaler.enabled=true")
+    ).stdout
     containers = {
         container["name"]: container["image"]
         for body in yaml.load_all(rendered[rendered.index("---") :], yaml.CSafeLoader)
@@ -92,7 +87,7 @@ def test_printed_command_installs_the_pushed_image_without_a_key(registry, tmp_p
     assert containers["manager"] == f"{published.reference('homelab-autoscaler')}@{digest}"
     assert containers["cluster-autoscaler"].startswith("registry.k8s.io/")
     assert "@" not in containers["cluster-autoscaler"]
-    assert published.digests()["image-digest"] == digest
+    assert f"/homelab-autoscaler@{digest}" in published.output
 
 
 @pytest.mark.parametrize("name", ["homelab-autoscaler", "charts/homelab-autoscaler", "charts/homelab-pools"])
@@ -108,12 +103,12 @@ def test_image_has_a_signed_sbom(signed):
     flags = [f"--key={signed.folder / 'cosign.pub'}", "--type=cyclonedx", *VERIFY_FLAGS]
     envelope = json.loads(run("cosign", "verify-attestation", *flags, signed.reference("homelab-autoscaler")).stdout)
     statement = json.loads(base64.b64decode(envelope["payload"]))
-    assert f"sha256:{statement['subject'][0]['digest']['sha256']}" == signed.digests()["image-digest"]
+    digest, _ = signed.get(f"manifests/{package_version()}")
+    assert f"sha256:{statement['subject'][0]['digest']['sha256']}" == digest
     assert "kubernetes" in {component["name"] for component in statement["predicate"]["components"]}
 
 
 def test_tag_has_one_image_for_each_requested_platform(signed):
-    requested = os.environ.get("PLATFORM") or {"x86_64": "linux/amd64", "aarch64": "linux/arm64"}[os.uname().machine]
     digest, index = signed.get(f"manifests/{package_version()}")
     images = []
     # Docker pushes one platform without an index, and lists its attestations with the platform unknown/unknown.
@@ -122,7 +117,7 @@ def test_tag_has_one_image_for_each_requested_platform(signed):
         _, config = signed.get(f"blobs/{manifest['config']['digest']}")
         assert entry.get("platform", config)["architecture"] == config["architecture"]
         images += [config] * (config["os"] != "unknown")
-    assert ["{os}/{architecture}".format_map(image) for image in images] == requested.split(",")
+    assert ["{os}/{architecture}".format_map(image) for image in images] == PLATFORM.split(",")
     libraries = {image["rootfs"]["diff_ids"][1] for image in images}
     assert len(libraries) == len(images), "the build cache mixed up the platforms"
 
