@@ -26,7 +26,8 @@ from publish import NAME, build_all, parse_registry, push_image
 
 NAMESPACE = f"{NAME}-system"
 CHART = ROOT / "charts" / NAME
-MIN_HELM, MIN_KUBERNETES = (3, 14), (1, 30)
+MIN_KUBERNETES = "1.30"
+MIN_VERSIONS = {("helm", "version", "--short"): "3.14", ("pipx", "--version"): "1.1"}
 TOOLS = {
     "kubectl": "https://kubernetes.io/docs/tasks/tools/",
     "helm": "https://helm.sh/docs/intro/install/",
@@ -58,8 +59,9 @@ def check_tools(engine: str | None) -> str:
         missing.append(engine or "Docker, Podman or Buildah")
     if missing:
         sys.exit("\n  ".join(["Install these programs and add them to your PATH:", *missing]) + f"\n{_AGAIN}")
-    if parse_version(found := output_of("helm", "version", "--short").strip()) < MIN_HELM:
-        sys.exit(f"Helm {found} is too old. Install version 3.14 or later ({TOOLS['helm']}). {_AGAIN}")
+    for (name, *arguments), minimum in MIN_VERSIONS.items():
+        if parse_version(found := output_of(name, *arguments).strip()) < parse_version(minimum):
+            sys.exit(f"{name} {found} is too old. Install version {minimum} or later ({TOOLS[name]}). {_AGAIN}")
     engine = engine or working_engine()
     run(engine, "info", capture=True, hint="Start it, or set ENGINE to another container engine.")
     if engine == "docker":
@@ -78,8 +80,8 @@ def check_cluster() -> Cluster:
             f"Cannot reach a cluster: {str(error).splitlines()[-1]}\n"
             f"Set KUBECONFIG, or select your cluster with `kubectl config use-context`. {_AGAIN}"
         )
-    if parse_version(version) < MIN_KUBERNETES:
-        sys.exit(f"Kubernetes {version} is too old. Upgrade the cluster to 1.30 or later. {_AGAIN}")
+    if parse_version(version) < parse_version(MIN_KUBERNETES):
+        sys.exit(f"Kubernetes {version} is too old. Upgrade the cluster to {MIN_KUBERNETES} or later. {_AGAIN}")
     try:
         cluster.kubectl("auth", "can-i", "*", "*", "--all-namespaces", "--quiet")
     except CommandError:
@@ -207,12 +209,19 @@ class Release:
             raise RolloutError(
                 f"The node {node} cannot pull the image: {waiting.get('message', waiting['reason'])}\n"
                 "Check that the nodes can reach REGISTRY under this name. If it uses HTTP or a private CA, allow that "
-                f"in their container runtime. If it needs a login, create a pull Secret in the namespace {NAMESPACE} "
-                "and add HELM_FLAGS='--set imagePullSecrets[0].name=SECRET' (see docs/getting-started/install.md)."
+                f"in their container runtime. If it needs a login, create a pull Secret in {NAMESPACE} "
+                "and in the pools' namespace, and add HELM_FLAGS='--set imagePullSecrets[0].name=SECRET'."
             )
         if waiting.get("reason") == "CrashLoopBackOff":
-            log = self._kubectl("logs", pod["metadata"]["name"], "--container=manager", "--tail=10").strip()
-            fix = "Add its platform to PLATFORM." if "exec format error" in log else "Correct the values in HELM_FLAGS."
+            try:
+                log = self._kubectl("logs", pod["metadata"]["name"], "--container=manager", "--tail=10").strip()
+            except CommandError as error:
+                log = f"Its log cannot be read: {error}"
+            fix = (
+                "Add its platform to PLATFORM."
+                if "exec format error" in log
+                else "Override wrong values in HELM_FLAGS."
+            )
             raise RolloutError(f"The operator crashes on the node {node}:\n{log}\n{fix}")
         for condition in pod["status"].get("conditions", []):
             if condition.get("reason") == "Unschedulable" and seconds > SCHEDULING_TIMEOUT:
@@ -230,7 +239,7 @@ class Release:
             match list({_manager(pod["spec"])["image"] for pod in self._operator("pods") if _is_ready(pod)}):
                 case [image]:
                     for revision in reversed(revisions):
-                        if image in self._helm("get", "manifest", NAME, f"--revision={revision}"):
+                        if f'"{image}"' in self._helm("get", "manifest", NAME, f"--revision={revision}"):
                             self._helm("rollback", NAME, str(revision))
                             return " The upgrade was rolled back, and the previous operator is still running."
         except CommandError as error:

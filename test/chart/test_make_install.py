@@ -28,7 +28,7 @@ REPOSITORY, UNREACHABLE = "registry.example/me/homelab-autoscaler", "registry.in
 FIRST, SECOND = (f"sha256:{digit * 64}" for digit in "12")
 # Passes the check of the platforms, and fails the build.
 ENGINE = """#!/bin/sh
-case "$*" in *platform-check*) ;; build*) echo "building $*"; exit 1 ;; *) echo working ;; esac"""
+case "$*" in *platform-check*) ;; build*) echo "building $*"; exit 1 ;; *) echo 1.43.0 ;; esac"""
 
 
 def run(*command, stdin=None):
@@ -110,7 +110,7 @@ def test_old_helm_is_rejected(programs, script):
     (programs / "helm").unlink()
     (programs / "helm").write_text("#!/bin/sh\necho v3.9.4+gdbc6d8e")
     (programs / "helm").chmod(0o755)
-    assert "Helm v3.9.4+gdbc6d8e is too old" in script("--registry=registry.example")
+    assert "helm v3.9.4+gdbc6d8e is too old" in script("--registry=registry.example")
 
 
 def test_missing_cluster_stops_install_and_makes_publish_ask_for_the_platform(script):
