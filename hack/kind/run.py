@@ -265,6 +265,7 @@ def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[st
             else:
                 summary["Scenarios"] = shlex.join(pytest_args) or "all"
                 marker = ("vm" if options.guest else "cluster") + " or registry" * options.publish
+                marker += " or walkthrough" * bool(options.guest and options.publish)
                 arguments = ["-m", marker, *pytest_args, f"--junit-xml={options.folder / JUNIT_REPORT}"]
                 run("make", "test-cluster", f"ARGS={shlex.join(arguments)}")
 

@@ -9,7 +9,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Lease
 from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.addresses import CHART
+from homelab_autoscaler.addresses import CHART, docs_link
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.doctor.cluster import is_lease_held
@@ -59,7 +59,7 @@ class Installation:
         except KindNotServedError:
             raise CommandError(
                 "the operator is not installed in this cluster. Check `kubectl config current-context`. To install it, "
-                "see docs/getting-started/install.md. To see first what it could save, add --dry-run."
+                f"see {docs_link('getting-started/install.md')}. To see first what it could save, add --dry-run."
             ) from None
         leases = client.list(
             Lease, find_operator_namespace(client), field_selector=f"metadata.name={LEADER_LEASE}"

@@ -8,7 +8,6 @@ import os
 import re
 import shlex
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
@@ -19,6 +18,8 @@ from environments.pool import SECRETS
 from environments.workload import NAMESPACE
 
 from homelab_api import names
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.slot.activity_record import ActivityRecord
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(0)]
 
@@ -100,6 +101,9 @@ def test_nas_wakes_for_a_backup_and_stays_on_during_a_copy(address, nas, empty_p
     group["spec"]["wakeOnDemand"]["idleTimeout"] = "1m"
     file.write_text(yaml.safe_dump(group))
 
+    def last_check():
+        return ActivityRecord.read(Node.from_json(pool.slot(nas))).job_uid
+
     def wait_until_off():
         cluster.until("the NAS is off", lambda: pool.phase(nas) == "off" and qemu_state() == "shutdown")
 
@@ -120,7 +124,8 @@ def test_nas_wakes_for_a_backup_and_stays_on_during_a_copy(address, nas, empty_p
         cluster.until("the backup has succeeded", lambda: cluster.get(job)["status"].get("succeeded"))
         assert "a sunset" in cluster.kubectl("logs", "job/first", f"--namespace={NAMESPACE}").stdout
         cluster.until("the copy is found", lambda: "root is running sftp" in str(pool.slot(nas)["status"]))
-        time.sleep(60)  # Further checks follow.
+        first = last_check()
+        cluster.until("another check has found it", lambda: last_check() != first)
         assert qemu_state() == "running"
 
     wait_until_off()
