@@ -320,7 +320,8 @@ spec:
       in (namespaceObject != null && has(namespaceObject.metadata.labels) ? namespaceObject.metadata.labels : {})'
     message: the operator's Jobs can use hostNetwork only in a namespace with the label infra.homecluster.dev/wake-on-lan.
       With the Helm value wakeOnLan.enabled=true, run `kubectl label --overwrite namespace NAME infra.homecluster.dev/wake-on-lan=true
-      pod-security.kubernetes.io/enforce=privileged`
+      pod-security.kubernetes.io/enforce=privileged`. Move other workloads out of the namespace first, because the
+      label denies exec and pods that are not `restricted`
     reason: Forbidden
   - expression: '!has(variables.spec.nodeName) && !has(variables.spec.resourceClaims) && !(has(object.spec.manualSelector)
       ? object.spec.manualSelector : false)'

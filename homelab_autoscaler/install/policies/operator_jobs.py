@@ -54,7 +54,8 @@ def jobs_policy(install: InstallNamespaces) -> Policy:
                 f" || '{names.LABEL_WAKE_ON_LAN}' in {metadata_map('namespaceObject', 'labels')}",
                 f"{_SUBJECT} can use hostNetwork only in a namespace with the label {names.LABEL_WAKE_ON_LAN}. With "
                 "the Helm value wakeOnLan.enabled=true, run `kubectl label --overwrite namespace NAME "
-                f"{names.LABEL_WAKE_ON_LAN}=true pod-security.kubernetes.io/enforce=privileged`",
+                f"{names.LABEL_WAKE_ON_LAN}=true pod-security.kubernetes.io/enforce=privileged`. Move other workloads "
+                "out of the namespace first, because the label denies exec and pods that are not `restricted`",
             ),
             require(
                 "!has(variables.spec.nodeName) && !has(variables.spec.resourceClaims)"

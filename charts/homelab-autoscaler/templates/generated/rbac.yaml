@@ -1014,7 +1014,7 @@ spec:
       message: 'the operator''s Jobs must meet Pod Security restricted, which requires no probes and no lifecycle hooks'
       reason: Forbidden
     - expression: '!(has(variables.spec.hostNetwork) ? variables.spec.hostNetwork : false) || ''infra.homecluster.dev/wake-on-lan'' in (namespaceObject != null && has(namespaceObject.metadata.labels) ? namespaceObject.metadata.labels : {})'
-      message: 'the operator''s Jobs can use hostNetwork only in a namespace with the label infra.homecluster.dev/wake-on-lan. With the Helm value wakeOnLan.enabled=true, run `kubectl label --overwrite namespace NAME infra.homecluster.dev/wake-on-lan=true pod-security.kubernetes.io/enforce=privileged`'
+      message: 'the operator''s Jobs can use hostNetwork only in a namespace with the label infra.homecluster.dev/wake-on-lan. With the Helm value wakeOnLan.enabled=true, run `kubectl label --overwrite namespace NAME infra.homecluster.dev/wake-on-lan=true pod-security.kubernetes.io/enforce=privileged`. Move other workloads out of the namespace first, because the label denies exec and pods that are not `restricted`'
       reason: Forbidden
     - expression: '!has(variables.spec.nodeName) && !has(variables.spec.resourceClaims) && !(has(object.spec.manualSelector) ? object.spec.manualSelector : false)'
       message: 'the operator''s Jobs cannot set nodeName, resourceClaims or manualSelector'
