@@ -1,10 +1,12 @@
 """A stand-in for `upsd`, the server of Network UPS Tools (NUT), so that the demo needs no system package.
 
 It answers only the requests that the operator sends. A test compares its replies with those of a real `upsd`.
+`python -m homelab_simulation.nut PORT` serves a UPS that stays on mains.
 """
 
 from __future__ import annotations
 
+import sys
 import threading
 from contextlib import suppress
 from socketserver import StreamRequestHandler, ThreadingTCPServer
@@ -12,7 +14,7 @@ from typing import Self
 
 
 class SimulatedNutServer:
-    """A context manager that serves one UPS on a free loopback port. The UPS starts on mains and fully charged.
+    """A context manager that serves one UPS on a loopback port. The UPS starts on mains and fully charged.
 
     Attributes:
         address: The host and port.
@@ -20,7 +22,7 @@ class SimulatedNutServer:
 
     name = "rack"
 
-    def __init__(self) -> None:
+    def __init__(self, port: int = 0) -> None:
         self._variables = {"ups.status": "OL", "battery.charge": "100"}
         answer = self._answer
 
@@ -30,8 +32,10 @@ class SimulatedNutServer:
                     for line in self.rfile:
                         self.wfile.write(f"{answer(line.decode(errors='replace').split())}\n".encode())
 
-        self._server = ThreadingTCPServer(("127.0.0.1", 0), Handler)
-        self._server.daemon_threads = True
+        class Server(ThreadingTCPServer):
+            allow_reuse_address = daemon_threads = True
+
+        self._server = Server(("127.0.0.1", port), Handler)
         self.address = f"127.0.0.1:{self._server.server_address[1]}"
 
     def __enter__(self) -> Self:
@@ -57,3 +61,8 @@ class SimulatedNutServer:
                 return "ERR VAR-NOT-SUPPORTED" if value is None else f'VAR {name} {variable} "{value}"'
             case _:
                 return "ERR UNKNOWN-COMMAND"
+
+
+if __name__ == "__main__":
+    with SimulatedNutServer(int(sys.argv[1])):
+        threading.Event().wait()

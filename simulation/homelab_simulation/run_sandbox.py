@@ -8,16 +8,19 @@ import contextlib
 import json
 import os
 import signal
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.cli.logs import configure_logs
 from homelab_simulation.machines.companion import MachineRoom
 from homelab_simulation.machines.config import machines_from_file
+from homelab_simulation.machines.isolated_runtime import IsolatedRuntime
 from kube_sandbox.apiserver import ApiServerOptions
 from kube_sandbox.cluster.control_plane import ControlPlaneOptions, LocalControlPlane
 from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.cluster.timings import Timings
+from kube_sandbox.podrunner.runtime import ProcessRuntime
 
 if TYPE_CHECKING:
     from kube_sandbox.apiserver import Write
@@ -35,6 +38,8 @@ def main() -> None:
     parser.add_argument("--machines", type=Path, required=True, help="YAML file that describes the machines")
     parser.add_argument("--time-factor", type=float, default=1.0, help="speed up the simulation by this factor")
     parser.add_argument("--rbac", action="store_true", help="enforce RBAC")
+    parser.add_argument("--isolated", action="store_true", help="keep pods from contacting real machines")
+    parser.add_argument("--no-host-node", action="store_true", help="have no node except the machines")
     flags = parser.parse_args()
     configure_logs()
     directory = flags.data_dir.resolve()
@@ -42,7 +47,12 @@ def main() -> None:
     options = ControlPlaneOptions(
         host=_HOST,
         server=ApiServerOptions(rbac=flags.rbac),
-        simulators=SimulatorOptions(timings=Timings().scaled(flags.time_factor), companions=(room,)),
+        simulators=SimulatorOptions(
+            timings=Timings().scaled(flags.time_factor),
+            host_node=not flags.no_host_node,
+            companions=(room,),
+            process_runtime=partial(IsolatedRuntime, room, flags.time_factor) if flags.isolated else ProcessRuntime,
+        ),
         kubeconfig=directory / "kubeconfig",
     )
     asyncio.run(_serve(options, room, directory))

@@ -1,8 +1,6 @@
 from __future__ import annotations
 
-import contextlib
 import json
-import os
 import re
 import signal
 import subprocess
@@ -11,6 +9,7 @@ import urllib.request
 from pathlib import Path
 
 import pytest
+from demo_helpers import ROOT, demo_with_keep, power_commands, run_demo, run_in_demo
 from installed.cluster import kubectl_path
 from runtime_helpers import eventually
 
@@ -50,23 +49,8 @@ RECLAIM_OUTPUT = [
 ]
 
 
-def run(*arguments):
-    return subprocess.run(
-        [sys.executable, "-m", "homelab_autoscaler.cli", "demo", *arguments],
-        capture_output=True,
-        text=True,
-        timeout=380,
-        check=False,
-    )
-
-
-def power_commands(text):
-    """Return the (machine, command) pairs from the demo's summary, in order."""
-    return re.findall(r"^ *\d\d:\d\d:\d\d +(\S+) +(on|off) +\S+ +accepted", text, re.MULTILINE)
-
-
 def test_cluster_autoscaler_demo_powers_each_used_machine_on_and_off_once(tmp_path):
-    done = run("--cluster-autoscaler", "--data-dir", str(tmp_path / "demo"))
+    done = run_demo("--cluster-autoscaler", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search(r"Read-only web UI .*: http://127.0.0.1:\d+/dashboard", done.stdout)
@@ -83,7 +67,7 @@ def test_cluster_autoscaler_demo_powers_each_used_machine_on_and_off_once(tmp_pa
 
 
 def test_schedule_demo_powers_workstation_on_and_off_once(tmp_path):
-    done = run("--schedule", "--data-dir", str(tmp_path / "demo"))
+    done = run_demo("--schedule", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
     positions = [done.stdout.index(text) for text in SCHEDULE_OUTPUT]
@@ -93,33 +77,12 @@ def test_schedule_demo_powers_workstation_on_and_off_once(tmp_path):
 
 
 def test_ups_demo_sheds_two_pools_in_order_and_restores_their_claims(tmp_path):
-    done = run("--ups", "--data-dir", str(tmp_path / "demo"))
+    done = run_demo("--ups", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
     commands = power_commands(done.stdout)
     assert sorted(commands[:2]) == [("compute-1", "on"), ("storage-1", "on")]
     assert commands[2:] == [("compute-1", "off"), ("storage-1", "off"), ("storage-1", "on"), ("compute-1", "on")]
-
-
-def is_running(pid):
-    """Return whether the process exists and is not a zombie."""
-    with contextlib.suppress(OSError):
-        return bool(Path(f"/proc/{pid}/cmdline").read_bytes())
-    return False
-
-
-@contextlib.contextmanager
-def demo_with_keep(*arguments):
-    """Run a demo with `--keep` and yield its output while its cluster is still running."""
-    done = run(*arguments, "--keep")
-    pids = [int(pid) for line in re.findall(r"^  kill ([\d ]+)$", done.stdout, re.MULTILINE) for pid in line.split()]
-    try:
-        assert done.returncode == 0, done.stdout + done.stderr
-        yield done.stdout
-    finally:
-        for pid in pids:
-            os.kill(pid, signal.SIGTERM)
-        eventually(lambda: not any(map(is_running, pids)), 60, what="the end of the demo")
 
 
 def test_reclaim_demo_reclaims_and_returns_workstation_without_power_off(tmp_path):
@@ -161,9 +124,7 @@ def test_reclaim_demo_reclaims_and_returns_workstation_without_power_off(tmp_pat
 
 def test_default_demo_wakes_only_the_gpu_machine_and_leaves_a_usable_cluster(tmp_path):
     def run_in_cluster(*command):
-        done = subprocess.run(
-            [*command, f"--kubeconfig={tmp_path}/demo/kubeconfig"], capture_output=True, text=True, check=False
-        )
+        done = run_in_demo(tmp_path / "demo", *command)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
@@ -172,8 +133,13 @@ def test_default_demo_wakes_only_the_gpu_machine_and_leaves_a_usable_cluster(tmp
         used, always_on = map(int, re.search(r"used (\d+) Wh. Always on, they would have used (\d+) Wh", text).groups())
         assert 0 < used < always_on
         assert "\nWARN" not in run_in_cluster(sys.executable, "-m", "homelab_autoscaler.cli", "doctor")
-        pools = [f"--filename={path}" for path in Path(__file__).parents[2].glob("examples/*/pool.yaml")]
-        run_in_cluster(kubectl_path(), "apply", "--dry-run=server", *pools)
+        # The label activates further policies, which must still allow the demo's startup Jobs.
+        run_in_cluster(kubectl_path(), "label", "namespace", "homelab-pools", f"{names.LABEL_WAKE_ON_LAN}=true")
+        run_in_cluster(kubectl_path(), "apply", f"--filename={ROOT}/examples/power-cut/pool.yaml")
+        status = run_in_demo(
+            tmp_path / "demo", sys.executable, "-m", "homelab_autoscaler.cli", "power", "status", "compute-1"
+        )
+        assert "does not contact real ones" in status.stdout + status.stderr
         header, body, url = re.search(r"curl -H 'Authorization: (.+)' --json '(.+)' (\S+)", text).groups()
         headers = {"Authorization": header, "Content-Type": "application/json"}
         for target in (url, url.replace("machines", "schedules").replace("gpu/claim", "office/extend")):
@@ -195,7 +161,7 @@ def has_process_events():
 
 def test_ten_operator_crashes_do_not_change_power_commands(tmp_path):
     """With this seed, the first kills follow each other closely during the boot."""
-    done = run("--kills=10", "--seed=951377", "--data-dir", str(tmp_path / "demo"))
+    done = run_demo("--kills=10", "--seed=951377", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
     assert "Killed the operator (10 of 10" in done.stdout
@@ -224,7 +190,7 @@ def test_interrupted_demo_leaves_no_process(tmp_path):
 def test_non_empty_data_directory_is_rejected_and_unchanged(tmp_path):
     (tmp_path / "mine").write_text("precious")
 
-    done = run("--data-dir", str(tmp_path))
+    done = run_demo("--data-dir", str(tmp_path))
 
     assert done.returncode == 1
     assert f"--data-dir: {tmp_path} is not empty" in done.stderr
@@ -236,10 +202,13 @@ def test_non_empty_data_directory_is_rejected_and_unchanged(tmp_path):
     [
         ("--schedule", "--machines=5"),
         ("--reclaim", "--ups"),
+        ("--example=nas", "--schedule"),
+        ("--example=nas", "--machines=5"),
+        ("--example=nas", "--kills=1"),
     ],
 )
 def test_incompatible_flags_are_rejected(first, second):
-    done = run(first, second)
+    done = run_demo(first, second)
 
     assert done.returncode == 2
-    assert f"{first} and {second.partition('=')[0]} cannot be used together" in done.stderr
+    assert f"{first.partition('=')[0]} and {second.partition('=')[0]} cannot be used together" in done.stderr

@@ -22,6 +22,9 @@ DEFAULT_MACHINES: Final = 3
 
 def demo(
     *,
+    example: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Play a use case from its files in examples/NAME.")
+    ] = None,
     schedule: Annotated[
         bool, typer.Option("--schedule", help="Show a workstation that joins the cluster at night.")
     ] = False,
@@ -72,12 +75,17 @@ def demo(
         # Watch a pending pod wake a machine
         homelab-autoscaler demo
 
+        # Play the use case in examples/nas
+        homelab-autoscaler demo --example nas
+
         # Keep the demo cluster running, to try other commands
         homelab-autoscaler demo --keep
     """
     flags = {"schedule": schedule, "reclaim": reclaim, "ups": ups, "cluster-autoscaler": cluster_autoscaler}
-    selected = [name for name, is_set in flags.items() if is_set]
+    selected = [name for name, is_set in {"example": example is not None, **flags}.items() if is_set]
     _reject_conflicting_flags(selected, machines=machines, kills=kills)
+    if example is not None and example not in (known := import_simulation("demo.use_cases").USE_CASES):
+        raise UsageError(f'--example: "{example}" is not a use case. Choose one of {", ".join(known)}')
     if metrics_address:
         check_free("--metrics-address", metrics_address)
     if real_time:
@@ -89,6 +97,7 @@ def demo(
         kills=kills,
         seed=seed,
         metrics_address=metrics_address,
+        example=example or "",
     )
     name = selected[0] if selected else "wake-on-demand"
     module = import_simulation(f"demo.scenarios.{name.replace('-', '_')}")

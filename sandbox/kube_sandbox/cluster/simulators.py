@@ -66,6 +66,7 @@ class SimulatorOptions:
         host_node: Run the node that executes pods as local processes.
         nodes: Nodes with simulated pods, which start, become ready and stop without running any command.
         companions: Additional services that start and stop with the cluster.
+        process_runtime: Creates the runtime for the pods that run as local processes.
     """
 
     timings: Timings = field(default_factory=Timings)
@@ -74,6 +75,7 @@ class SimulatorOptions:
     host_node: bool = True
     nodes: tuple[NodeSpec, ...] = ()
     companions: tuple[Companion, ...] = ()
+    process_runtime: Callable[..., ProcessRuntime] = ProcessRuntime
 
 
 class Simulators:
@@ -104,7 +106,7 @@ class Simulators:
         """Create a runtime that runs pods as local processes, for one boot of a node."""
         assert self._root is not None, "call start() first"
         root = self._root / "nodes" / f"{node}-{len(self._runtimes)}"
-        runtime = ProcessRuntime(client, self._clock, root, self.logs, environment=self._environment)
+        runtime = self._options.process_runtime(client, self._clock, root, self.logs, environment=self._environment)
         self._runtimes.append(runtime)
         return runtime
 

@@ -3,6 +3,7 @@
 Its HTTP API accepts power commands, injects faults and serves the power ledger, which is the log of those commands.
 
 * `GET /machines` and `GET /machines/<name>` return power state, behaviour and history.
+* `GET /machines/<name>/up` is a probe. It returns 200 while the operating system runs, and 503 otherwise.
 * `POST /machines` adds a machine. `machine_from_json` describes the body.
 * `POST /machines/<name>/power` takes `{"command": "on" or "off", "sender": "<name>"}`. It returns `{"result": ...}`, or
   502 if the firmware rejects the command or its response is lost.
@@ -24,6 +25,7 @@ from aiohttp import web
 
 from homelab_simulation.machines.config import machine_from_json
 from homelab_simulation.machines.redfish import RedfishService
+from homelab_simulation.machines.spec import Power
 from kube_sandbox.net import host_port, listen, stop_accepting
 
 if TYPE_CHECKING:
@@ -59,6 +61,7 @@ class BmcServer:
         app.router.add_get("/machines", self._list_machines)
         app.router.add_post("/machines", self._add_machine)
         app.router.add_get("/machines/{name}", self._get_machine)
+        app.router.add_get("/machines/{name}/up", self._get_up)
         app.router.add_post("/machines/{name}/power", self._post_power)
         app.router.add_post("/machines/{name}/events", self._post_event)
         app.router.add_patch("/machines/{name}/behaviour", self._patch_behaviour)
@@ -96,6 +99,9 @@ class BmcServer:
 
     async def _get_machine(self, request: web.Request) -> web.Response:
         return web.json_response(self._find_machine(request).to_json())
+
+    async def _get_up(self, request: web.Request) -> web.Response:
+        return web.Response(status=200 if self._find_machine(request).power is Power.UP else 503)
 
     async def _post_power(self, request: web.Request) -> web.Response:
         machine = self._find_machine(request)

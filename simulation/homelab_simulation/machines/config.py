@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 _FIELDS: Final = (
     "name",
     "nodeName",
+    "address",
     "initiallyOn",
     "labels",
     "annotations",
@@ -33,9 +34,9 @@ _FIELDS: Final = (
 def machine_from_json(entry: object, location: str) -> MachineSpec:
     """Parse one machine definition.
 
-    Only `name` is required. The optional fields are `nodeName`, `initiallyOn`, `labels`, `annotations`, `taints`,
-    `providerID`, `systemUUID`, `machineID`, `capacity` (quantities by resource name) and `behaviour` (fields of
-    `Behaviour`, with times in seconds).
+    Only `name` is required. The optional fields are `nodeName`, `address`, `initiallyOn`, `labels`, `annotations`,
+    `taints`, `providerID`, `systemUUID`, `machineID`, `capacity` (quantities by resource name) and `behaviour` (fields
+    of `Behaviour`, with times in seconds).
 
     Args:
         entry: The definition.
@@ -69,6 +70,7 @@ def machine_from_json(entry: object, location: str) -> MachineSpec:
         annotations=_string_map(entry, "annotations", location),
         taints=tuple(taints),
         provider_id=str(entry.get("providerID") or ""),
+        address=str(entry.get("address") or "127.0.0.1"),
         system_uuid=str(entry.get("systemUUID") or ""),
         machine_id=str(entry.get("machineID") or ""),
         **capacity_argument,

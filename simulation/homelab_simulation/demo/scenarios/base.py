@@ -63,6 +63,7 @@ class ScenarioOptions:
         kills: How many times to kill the manager during the scenario.
         seed: The random seed for the kill times, or None to pick one.
         metrics_address: The address on which the manager serves `/metrics`. Empty disables it.
+        example: The name of the use case, in the scenario that plays one.
     """
 
     time_factor: float = 20.0
@@ -70,6 +71,7 @@ class ScenarioOptions:
     kills: int = 0
     seed: int | None = None
     metrics_address: str = ""
+    example: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,6 +109,8 @@ class Scenario(ABC):
         *,
         machines: Sequence[JsonObject],
         manager_flags: Sequence[str],
+        sandbox_flags: Sequence[str] = (),
+        wake_on_lan: bool = False,
     ) -> None:
         """Create the scenario without starting anything.
 
@@ -117,6 +121,8 @@ class Scenario(ABC):
             screen: Displays the progress.
             machines: The simulated machines, in the format of `machines_from_file`.
             manager_flags: Additional flags for the manager.
+            sandbox_flags: Additional flags for `run_sandbox`.
+            wake_on_lan: Install the operator as with the Helm value `wakeOnLan.enabled`.
         """
         self._options = options
         self._directory = directory
@@ -124,6 +130,8 @@ class Scenario(ABC):
         self._screen = screen
         self._machines = machines
         self._manager_flags = manager_flags
+        self._sandbox_flags = sandbox_flags
+        self._wake_on_lan = wake_on_lan
         self._settings = Settings().scaled(options.time_factor)
         self._clock = ServerClock()
         self._snapshot = PoolSnapshot()
@@ -164,7 +172,7 @@ class Scenario(ABC):
             self.run_steps(client, endpoints)
             if keep:
                 self.add_examples(client)
-                installation.add_admission_policies(client)
+                installation.add_admission_policies(client, wake_on_lan=self._wake_on_lan)
             return ScenarioResult(endpoints, self._refresh_snapshot(client))
         finally:
             client.close()
@@ -202,6 +210,8 @@ class Scenario(ABC):
                 f"--data-dir={self._directory}",
                 f"--machines={machines}",
                 f"--time-factor={self._options.time_factor:g}",
+                "--isolated",
+                *self._sandbox_flags,
             ],
             module="homelab_simulation.run_sandbox",
         )
@@ -239,8 +249,9 @@ class Scenario(ABC):
                 "--health-address=",
                 f"--webhook-address={webhook_address}",
                 "--webhook-host=127.0.0.1",
-                "--wake-on-lan",  # The pools in examples/ use it.
-                "--allowed-probe=192.0.2.0/24",  # Their addresses, which are reserved for documentation.
+                "--notify-url=",  # Overrides the user's environment.
+                f"--driver-image={installation.IMAGE}",
+                *(["--wake-on-lan"] if self._wake_on_lan else []),
                 f"--web-address={web_address}",
                 f"--metrics-address={self._options.metrics_address}",
                 f"--time-factor={self._options.time_factor:g}",
