@@ -8,15 +8,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1.node import MeterRecord
 from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
-from homelab_autoscaler.lifecycle.jobs.command import meter_ids, wake_on_lan_mac
+from homelab_autoscaler.lifecycle.jobs.command import driver_steps, meter_ids, wake_on_lan_mac
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
 from homelab_autoscaler.phase.observation import observe_probe
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
+from homelab_autoscaler.slot.machine_addresses import hosts_of_node, parse_ip
 from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
@@ -58,6 +61,27 @@ def check_power_control(state: DoctorState) -> Iterator[Finding]:
         if (slot.namespace, slot.name) in waiting:
             fix = f"While you can reach its power button, run `homelab-autoscaler power test {slot.name} --yes`."
             yield check.warning("The machine stays on until a power test passes.", state.name_of(slot), fix=fix)
+
+
+def check_machine_addresses(state: DoctorState) -> Iterator[Finding]:
+    """Warn if a shutdown connects to an IP address that the machine's Node does not have, unless a probe reached it."""
+    nodes = {node.name: node for node in state.nodes}
+    reached = {slot.uid for slot, result in state.probes if CHECK_OUTCOMES[result.outcome] is CheckOutcome.PASS}
+    for slot in state.slots:
+        node = nodes.get(slot.spec.kubernetes_node_name)
+        last_address = slot.metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS, "")
+        known = {ip for host in (hosts_of_node(node) if node else {last_address}) if (ip := parse_ip(host))}
+        if slot.spec.power is None or not known or (slot.uid in reached and node and not node.status_unknown):
+            continue
+        for step in driver_steps(slot.spec.power, PowerAction.OFF):
+            if step.machine_port and (address := parse_ip(step.address)) and address not in known:
+                yield DoctorCheck.POWER_CONTROL.warning(
+                    f"The {step.driver} driver connects to {address}, but node {slot.spec.kubernetes_node_name} "
+                    f"{'has' if node else 'last had'} the address {', '.join(sorted(map(str, known)))}.",
+                    state.name_of(slot),
+                    fix=f"If the address has changed, correct it in the slot's {step.driver} settings, and give the "
+                    "machine a static address or a DHCP reservation.",
+                )
 
 
 def slots_to_ask(state: DoctorState) -> list[Node]:

@@ -149,7 +149,7 @@ def startup_steps(claim: NodeClaim, jobs: Sequence[Job], node: CoreNode | None) 
     """Return the steps of the boot that have completed so far."""
     requested_at = claim.metadata.creation_timestamp
     milestones = [
-        ("Startup Job started", _job_status(claim, jobs, "startup").start_time),
+        ("Startup Job started", _job_status(claim, jobs, "startup").start_time or claim.status.power_requested_at),
         ("Startup Job succeeded", _job_status(claim, jobs, "startup").completion_time),
         ("Node registered", node.metadata.creation_timestamp if node else None),
         ("Node is ready for pods" if node else "Machine is ready", claim.status.ready_at),

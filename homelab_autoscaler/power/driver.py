@@ -184,7 +184,7 @@ class DriverContext:
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
         transcript: Drivers record here what they send and receive. It removes secrets itself.
-        mac_address, watts, watt_hours, activity: See `PowerResult`.
+        no_answer, mac_address, watts, watt_hours, activity: See `PowerResult`.
         idle_guard: The activity check of a shutdown, or None.
         meter_verdict: Which meters this Job has verified, and whether it found one unreliable.
         addresses: The IP address at which `connect` has reached each host.
@@ -206,6 +206,7 @@ class DriverContext:
         self.was_stopped = False
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False
+        self.no_answer = False
         self.mac_address = ""
         self.watts: float | None = None
         self.watt_hours: float | None = None

@@ -79,6 +79,7 @@ class PowerResult(KubeModel):
         already_on: A power-on sent no command, because the device was already on.
         stopped: The driver received SIGTERM before it had finished.
         probe_incomplete: A probe had to leave something unchecked.
+        no_answer: Wake-on-LAN gave up waiting for the machine to appear on the network. It may still boot.
         mac_address: The address that a Wake-on-LAN probe found.
         watts: The power draw during a probe.
         watt_hours: The meter's running total, from an unknown start time.
@@ -92,6 +93,7 @@ class PowerResult(KubeModel):
     already_on: bool = False
     stopped: bool = False
     probe_incomplete: bool = False
+    no_answer: bool = False
     mac_address: MacAddress = ""
     watts: MeterValue = None
     watt_hours: MeterValue = None

@@ -302,6 +302,7 @@ def build_result(code: ExitCode, text: str, context: DriverContext) -> PowerResu
         already_on=context.was_already_on,
         stopped=context.was_stopped,
         probe_incomplete=context.probe_incomplete,
+        no_answer=context.no_answer,
         mac_address=context.mac_address,
         watts=context.watts,
         watt_hours=context.watt_hours,

@@ -5,6 +5,7 @@ A kind is *not read* if the snapshot lacks it. Values that depend on such a kind
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity
@@ -17,6 +18,7 @@ from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstac
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
+from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.views.energy import EnergyPeriod, EnergyUsage, Figures, claim_figures, slot_energy
@@ -51,6 +53,9 @@ def machine_report(
     schedule = effective_schedule(machine.schedules)
     claim_conditions = claim.status.conditions if claim else ()
     blockers = blocking_conditions(slot, SlotCondition, [*claim_conditions, *slot.status.conditions])
+    reported_claim = claim_report(claim, machine) if claim else None
+    if claim and reported_claim and reported_claim.deadline_at and machine.has_read(*DECISION_KINDS):
+        reported_claim = replace(reported_claim, deadline_at=fails_at(machine.slot_snapshot(settings), claim, settings))
     blocker_types = {entry.condition for entry in blockers}
     return MachineReport(
         namespace=slot.namespace,
@@ -65,7 +70,7 @@ def machine_report(
         claimed=(claim is not None and claim.wants_machine) if machine.has_read(NodeClaim) else None,
         free=SlotCondition.INVALID_SLOT not in blocker_types and _is_available(machine, slot_schedules, settings),
         exhausted=is_exhausted(slot.status.last_claim, machine.at, settings),
-        claim=claim_report(claim, machine) if claim else None,
+        claim=reported_claim,
         schedule=schedule_report(schedule, schedule_cache, machine.at) if schedule else None,
         idle=summary.idle,
         wake_backoff_until=summary.wake_backoff_until,

@@ -8,6 +8,7 @@ See docs/design/state-machine.md.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
@@ -37,6 +38,7 @@ from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name,
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.api_denials import ApiDenials
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.settings import Settings
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
@@ -52,12 +54,9 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     predecessor_job = reuse.running_predecessor_job(snapshot)
     if predecessor_job is not None:
-        _stop_early_packets(deps, snapshot, predecessor_job)
+        _stop_packets(deps, snapshot, predecessor_job)
         return _wait_for_predecessor(deps, snapshot, predecessor_job)
-    job = next(
-        (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and _belongs_to_claim(job, claim)),
-        None,
-    )
+    job = _find_job(snapshot, claim)
     if job is not None and not job.suspended and claim.status.power_requested_at is None:
         # The Job was unsuspended, but the claim does not show it yet, for example because of a crash.
         requested_at = job_timeout_start(job, snapshot.now)
@@ -73,6 +72,22 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     if awaits_startup_retry(claim) and snapshot.power is PowerState.OFF:
         return None  # The slot controller retries the startup.
     return _run_readiness_gate(deps, snapshot, claim, group, job)
+
+
+def fails_at(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings) -> datetime | None:
+    """Return when the claim fails at the latest if its machine makes no progress. Only views use this."""
+    job, group, gate_deadline = _find_job(snapshot, claim), snapshot.group, None
+    has_begun = claim.status.power_requested_at is not None
+    if has_begun and group is not None and not snapshot.is_usable and snapshot.freeze is None:
+        gate_deadline = readiness.times_out_at(settings, snapshot, claim, group, _gate_start(snapshot, claim, job))
+    if gate_deadline is None or gate_deadline < snapshot.now or claim.spec.deadline_at is None:
+        return claim.spec.deadline_at
+    return min(gate_deadline, claim.spec.deadline_at)
+
+
+def _find_job(snapshot: SlotSnapshot, claim: NodeClaim) -> Job | None:
+    jobs = (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP)
+    return next((job for job in jobs if _belongs_to_claim(job, claim)), None)
 
 
 def check_finished_job(
@@ -127,11 +142,17 @@ def _failure(claim: NodeClaim, message: str, run_status: RunStatus, *, timed_out
 def _run_readiness_gate(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, job: Job | None
 ) -> OperationEnd | datetime | None:
-    """Work out when the gate's timeouts start, and check the gate. `job` has finished, or is None if it is gone."""
+    """Check the gate. `job` has finished, or is None if it is gone."""
+    start = _gate_start(snapshot, claim, job)
     if job is None:
-        claim = _report_missing_job(deps, snapshot, claim)
-        return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at or snapshot.now))
+        return readiness.check(deps, snapshot, _report_missing_job(deps, snapshot, claim), group, start)
     deps.power_status.record_once(snapshot, job)
+    return readiness.check(deps, snapshot, claim, group, replace(start, driver_exit=lambda: _driver_exit(deps, job)))
+
+
+def _gate_start(snapshot: SlotSnapshot, claim: NodeClaim, job: Job | None) -> GateStart:
+    if job is None:
+        return GateStart(at=claim.status.started_at or snapshot.now)
     ended_at = job_ended_at(job) or snapshot.now
     # The node has a limited time to register, which counts from the power request. Use the best known time for it.
     requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended_at
@@ -139,8 +160,7 @@ def _run_readiness_gate(
         # The Job belonged to a superseded claim. Do not let the time before this claim count towards its timeouts.
         ended_at = max(ended_at, claim.status.started_at)
         requested_at = max(requested_at, claim.status.started_at)
-    start = GateStart(at=ended_at, power_requested_at=requested_at, driver_exit=lambda: _driver_exit(deps, job))
-    return readiness.check(deps, snapshot, claim, group, start)
+    return GateStart(at=ended_at, power_requested_at=requested_at)
 
 
 def _driver_exit(deps: Dependencies, job: Job) -> DriverExit | None:
@@ -194,7 +214,7 @@ def _wait_for_job(
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     if job.status.active:
         deps.denials.record_pod_created(DenialKey(*snapshot.key))
-    if _stop_early_packets(deps, snapshot, job):
+    if _stop_packets(deps, snapshot, job):
         return deps.after_requeue_delay(snapshot.now)
     denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
     if denial_message:
@@ -216,13 +236,25 @@ def _wait_for_job(
     return _enforce_job_timeout(deps, snapshot, claim, job)
 
 
-def _stop_early_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
-    """Delete a Job that waits for a machine that has already returned. Return whether it was deleted."""
-    awaits_return = f'"{SHUTTING_DOWN}"' in template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")
-    if not (awaits_return or snapshot.slot.spec.probe) or not _needs_no_more_packets(snapshot):
+def _stop_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
+    """Delete a Wake-on-LAN Job whose machine is already usable. Return whether it was deleted.
+
+    The sender cannot always see the machine, for example at a new address. No shutdown begins until its pod is gone.
+    """
+    if not _needs_no_more_packets(snapshot):
         return False
-    deps.jobs.delete(job)  # The sender cannot always see that the machine has returned.
+    awaits_return = f'"{SHUTTING_DOWN}"' in template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")
+    if not (awaits_return or snapshot.slot.spec.probe) and not _is_only_sending(deps, snapshot, job):
+        return False
+    deps.jobs.delete(job)
     return True
+
+
+def _is_only_sending(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
+    """Return False if an `after` container must run, a new claim needs the Job's result, or a rollback is possible."""
+    power, claim = snapshot.slot.spec.power, snapshot.owning_claim
+    has_after = power and power.startup and power.startup.after
+    return not has_after and claim is not None and is_requested_by(job, claim.uid) and deps.pods.has_command_begun(job)
 
 
 def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:

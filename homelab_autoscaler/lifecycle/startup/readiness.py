@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import structlog
 
@@ -88,6 +88,11 @@ class GateStart:
     driver_exit: Callable[[], DriverExit | None] = lambda: None
 
 
+class _TimeLimit(NamedTuple):
+    at: datetime | None
+    timeout: timedelta
+
+
 def check(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
 ) -> OperationEnd | datetime:
@@ -105,20 +110,51 @@ def check(
     return wait(deps, snapshot, claim, group, _exclude_pauses(snapshot, start))
 
 
+def times_out_at(
+    settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
+) -> datetime | None:
+    """Return when the gate times out if the machine makes no progress, or None if only the claim's deadline applies."""
+    return _time_limit(settings, snapshot, claim, group, _exclude_pauses(snapshot, start)).at
+
+
+def _time_limit(
+    settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
+) -> _TimeLimit:
+    """Return the limit of the gate's current wait.
+
+    The time to register counts from the power request and includes the whole Job timeout, even if the Job ended early.
+    A script that only sends a packet then gives the machine as much time as one that waits for the boot.
+    """
+    node, extra_seconds = snapshot.node, _extra_seconds(settings, snapshot, claim, group)
+    if snapshot.slot.spec.probe is not None:
+        extra_seconds += settings.gate_timeout if snapshot.is_running else 0
+        timeout = _registration_timeout(settings, snapshot, extra_seconds)
+        return _TimeLimit((start.power_requested_at or start.at) + timeout, timeout)
+    if node is not None and _has_registered(snapshot, claim):
+        timeout = timedelta(seconds=settings.gate_timeout + extra_seconds)
+        due_at = _reused_node_due_at(settings, snapshot, claim, start, extra_seconds)
+        return _TimeLimit(max(start.at, node.metadata.creation_timestamp or start.at, due_at) + timeout, timeout)
+    timeout = _registration_timeout(settings, snapshot, extra_seconds)
+    if start.power_requested_at is None or snapshot.shutdown_record.is_old_boot(node):
+        return _TimeLimit(None, timeout)  # A timeout would uncordon a machine that may yet power off.
+    return _TimeLimit(start.power_requested_at + timeout, timeout)
+
+
+def _has_registered(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    node = snapshot.node
+    return node is not None and not (
+        snapshot.shutdown_record.is_old_boot(node) or _is_from_before_power_request(snapshot, node, claim)
+    )
+
+
 def _wait_for_node(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
 ) -> OperationEnd | datetime:
     node = snapshot.node
-    extra_seconds = _extra_seconds(deps.settings, snapshot, claim, group)
-    if (
-        node is None
-        or snapshot.shutdown_record.is_old_boot(node)
-        or _is_from_before_power_request(snapshot, node, claim)
-    ):
-        return _wait_for_registration(deps, snapshot, claim, start, extra_seconds)
+    deadline, timeout = _time_limit(deps.settings, snapshot, claim, group, start)
+    if node is None or deadline is None or not _has_registered(snapshot, claim):
+        return _wait_for_registration(deps, snapshot, claim, start, _TimeLimit(deadline, timeout))
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
-    timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
-    deadline = max(registered_at, _reused_node_due_at(deps.settings, snapshot, claim, start, extra_seconds)) + timeout
     if found_machine_running(snapshot) or (snapshot.now >= deadline and _must_retry_after_timeout(deps, snapshot)):
         deadline = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # Only the time of the next check.
     can_retry = snapshot.now < deadline
@@ -168,11 +204,8 @@ def _wait_for_probes(
         if deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
             deps.locks.clear_stale(snapshot.slot)
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    extra_seconds = _extra_seconds(deps.settings, snapshot, claim, group)
-    extra_seconds += deps.settings.gate_timeout if snapshot.is_running else 0
-    timeout = _registration_timeout(deps.settings, snapshot, extra_seconds)
-    deadline = (start.power_requested_at or start.at) + timeout
-    if snapshot.now < deadline:
+    deadline, timeout = _time_limit(deps.settings, snapshot, claim, group, start)
+    if deadline and snapshot.now < deadline:
         return deadline
     message = f"after {format_duration(timeout)}, {snapshot.unusable_reason}. Check the machine and spec.probe"
     return _timeout(claim, f"{message}{_registration_hints(snapshot.slot, start.driver_exit())}")
@@ -257,27 +290,22 @@ def _registration_timeout(settings: Settings, snapshot: SlotSnapshot, extra_seco
 
 
 def _wait_for_registration(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, limit: _TimeLimit
 ) -> OperationEnd | datetime:
-    """Wait for the Node to register, or time out.
-
-    The timeout counts from the power request and includes the whole Job timeout, even if the Job ended early. A
-    script that only sends a packet then gives the machine as much time as one that waits for the boot.
-    """
-    if start.power_requested_at is None or snapshot.shutdown_record.is_old_boot(snapshot.node):
-        # Only the claim's deadline ends this wait. A timeout would uncordon a machine that may yet power off.
+    """Wait for the Node to register, or time out."""
+    deadline, timeout = limit
+    if deadline is None:
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    timeout = _registration_timeout(deps.settings, snapshot, extra_seconds)
-    deadline = start.power_requested_at + timeout
     if snapshot.now < deadline:
         # A machine that resumes before its Node has changed only renews its Lease, which is not watched.
         is_polling = snapshot.shutdown_record.is_status_at_power_off(snapshot.node)
         return snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds) if is_polling else deadline
-    message = (
-        f"node {snapshot.node_name} did not register within {format_duration(timeout)}. Check that the machine boots "
-        "and that its kubelet joins the cluster under that name"
-    )
-    return _timeout(claim, f"{message}{_registration_hints(snapshot.slot, start.driver_exit())}")
+    message = f"node {snapshot.node_name} did not register within {format_duration(timeout)}"
+    driver_exit = start.driver_exit()
+    if driver_exit is not None and driver_exit.result.no_answer:
+        return _timeout(claim, f"{message}. {driver_exit.result.message}")
+    message += ". Check that the machine boots and that its kubelet joins the cluster under that name"
+    return _timeout(claim, f"{message}{_registration_hints(snapshot.slot, driver_exit)}")
 
 
 def _open_gate(

@@ -47,6 +47,9 @@ _IP_PKTINFO: Final = 8
 """IP_PKTINFO selects the outgoing interface. Unlike binding the socket to an interface, it needs no privileges."""
 _PASSWORD_PATTERN: Final = re.compile(r"([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}")
 """Some network cards only wake if the packet has their SecureOn password, which has the format of a MAC address."""
+_IF_IT_STAYS_OFF: Final = (
+    "If it stays off, enable Wake-on-LAN and disable ErP in its firmware, and check that the Job runs in its subnet"
+)
 
 
 class WakeTarget(WakeOnLan):
@@ -78,10 +81,20 @@ class WakeOnLanDriver(Driver):
         self._packet = magic_packet(settings.mac, self._read_password(settings.secure_on_secret_name))
         self._missed_probes = 0
         self._has_returned = False
+        self._is_on_network: bool | None = None  # None unless the address of a machine that was off has been probed.
 
     def read(self) -> DeviceState:
         """Return NOT_REPORTED, unless a machine that was shutting down has gone and returned."""
         return DeviceState.ON if self._has_returned else DeviceState.NOT_REPORTED
+
+    def explain_unknown_state(self) -> str:
+        """Return whether the machine has appeared on the network, and the usual causes if it may not have."""
+        address = self._settings.last_address
+        if self._is_on_network is None:
+            return f"the Job cannot confirm the result, because it cannot probe the machine. {_IF_IT_STAYS_OFF}"
+        if self._is_on_network:
+            return f"the machine answered at {address}"
+        return f"the machine did not answer at its last address {address}. {_IF_IT_STAYS_OFF}"
 
     def check(self, state: DeviceState) -> str:
         """Look up the MAC address of the machine's last IP address, if the request has one.
@@ -133,6 +146,7 @@ class WakeOnLanDriver(Driver):
                     "or set broadcast or interface"
                 )
             number += 1
+        self.context.no_answer = self._is_on_network is False
 
     def _should_send(self, sent: int, interfaces: Sequence[NetworkInterface], started_at: float) -> bool:
         """Return whether time is left and the machine may need another packet. Only a local IPv4 address is probed."""
@@ -151,7 +165,9 @@ class WakeOnLanDriver(Driver):
             self._has_returned = answers and self._missed_probes >= _MISSED_PROBES
             self._missed_probes = 0 if answers else self._missed_probes + 1
             return not self._has_returned
-        return not answers and (now < started_at + _STALE_ARP_SECONDS or not lookup_mac(address, self.context.clock))
+        is_arp_current = now >= started_at + _STALE_ARP_SECONDS
+        self._is_on_network = answers or (is_arp_current and bool(lookup_mac(address, self.context.clock)))
+        return not self._is_on_network
 
     def _send(self, route: WakeRoute) -> int | None:
         """Send one packet. Return None on success, or the errno."""

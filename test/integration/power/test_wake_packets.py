@@ -134,7 +134,7 @@ def broadcasts_for(mac, password=""):
 def test_packet_from_the_host_network_reaches_the_machine(namespaces, card, settings):
     code, output = wake(namespaces["node"], LAST, **settings)
     assert code == 0, output
-    assert "cannot confirm the result" in output, output
+    assert ("answered at 10.77.0.1" if "lastAddress" in settings else "cannot confirm the result") in output, output
     assert card() == broadcasts_for(LAST)
 
 

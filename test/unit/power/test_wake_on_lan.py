@@ -112,7 +112,11 @@ def test_packets_are_repeated_until_the_machine_is_on_the_network(
     monkeypatch.setattr(f"{driver}.answers_tcp", lambda *_: clock.now >= tcp_from)
     # At first, the ARP table has a stale entry.
     monkeypatch.setattr(f"{driver}.lookup_mac", lambda *_: None if 53 < clock.now < arp_from else MAC)
-    assert wake(card, clock, timeout=timeout, lastAddress=address)[0] is ExitCode.DONE
+    code, message, context = wake(card, clock, timeout=timeout, lastAddress=address)
+    assert code is ExitCode.DONE
+    has_answered = min(tcp_from, arp_from) < math.inf
+    assert ("ErP" in message) is not has_answered
+    assert build_result(code, message, context).no_answer is (address == "10.0.0.31" and not has_answered)
     assert len(received_packets(card)) == last_packet_at + 1
 
 
