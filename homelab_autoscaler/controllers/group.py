@@ -19,6 +19,7 @@ from homelab_api.v2alpha1 import (
     Node,
     NodeClaim,
     PowerState,
+    Reason,
     SlotCondition,
 )
 from homelab_autoscaler.claim.sources import is_in_target
@@ -38,11 +39,11 @@ from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
 from homelab_autoscaler.runtime.cache import CacheNotStartedError
-from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -59,6 +60,7 @@ _AUTOSCALER_CONDITIONS: Final = (
     GroupCondition.STARTUP_TAINT_UNKNOWN,
 )
 """The conditions that only a pool that is offered to Cluster Autoscaler has."""
+_STARTUP_PROBLEMS: Final = frozenset({events.JOB_CANNOT_START, Reason.STARTUP_JOB_FAILED, Reason.STARTUP_JOB_TIMEOUT})
 
 
 class GroupReconciler:
@@ -110,7 +112,7 @@ class GroupReconciler:
             "on": len(running),
             "off": len(slots) - len(running),
             "target": target,
-            "health": (_pool_health(running, claims) if slots else GroupHealth.UNKNOWN).value,
+            "health": (_pool_health(slots, running, claims) if slots else GroupHealth.UNKNOWN).value,
         }
         # `managerOutages` lists the periods in which no operator managed the pool.
         if outages := self._deps.slot_status.metering.operator_outages(group):
@@ -284,24 +286,33 @@ def _capacity_conditions(group: Group, slots: Sequence[Node]) -> list[Condition]
     return []
 
 
-def _pool_health(running: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHealth:
+def _pool_health(slots: Sequence[Node], running: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHealth:
     """Return the pool's health.
 
     With a failed claim whose machine is not yet confirmed off, the pool is degraded if another claim is ready, and
-    offline if none is. It is also degraded if the shutdown or activity check of a `running` machine has failed.
+    offline if none is. It is also degraded if the shutdown or activity check of a `running` machine has failed, or
+    if any machine cannot be controlled.
     """
     if not any(claim.committed and is_failure(claim.phase, claim.status.reason) for claim in claims):
-        return GroupHealth.DEGRADED if any(map(_has_failed_shutdown, running)) else GroupHealth.HEALTHY
+        has_problem = any(map(_has_failed_shutdown, running)) or any(map(_has_broken_power_control, slots))
+        return GroupHealth.DEGRADED if has_problem else GroupHealth.HEALTHY
     if any(claim.phase is ClaimPhase.READY for claim in claims if claim.wants_machine):
         return GroupHealth.DEGRADED
     return GroupHealth.OFFLINE
 
 
+def _has_broken_power_control(slot: Node) -> bool:
+    """Return whether the slot's Jobs are denied, cannot start or keep failing, for example without their Secret."""
+    for entry in SlotCondition.abnormal(slot.status.conditions):
+        if entry.type in {SlotCondition.REQUEST_DENIED, SlotCondition.EXHAUSTED} or entry.reason in _STARTUP_PROBLEMS:
+            return True
+    probe, booted_at = ProbeRecord.read(slot), slot.status.last_startup_time
+    has_booted_since = booted_at and probe.started_at and booted_at > probe.started_at
+    return probe.outcome is ProbeOutcome.FAILED and not has_booted_since
+
+
 def _has_failed_shutdown(slot: Node) -> bool:
-    problems = SlotCondition.abnormal(slot.status.conditions)
-    reasons = {entry.reason for entry in problems}
-    if ActivityRecord.read(slot).due_since and SlotCondition.REQUEST_DENIED in {entry.type for entry in problems}:
-        return True  # The Job of its activity check cannot be created.
+    reasons = {entry.reason for entry in SlotCondition.abnormal(slot.status.conditions)}
     return not reasons.isdisjoint({events.SHUTDOWN_JOB_FAILED, events.SHUTDOWN_ATTEMPT_LIMIT_REACHED, activity.UNKNOWN})
 
 

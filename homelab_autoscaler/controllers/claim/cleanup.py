@@ -72,7 +72,7 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     if not has_running_job and (was_off or standalone.is_left_on(snapshot)):
         _complete(deps, claim, end_reason(claim), "" if was_off else standalone.why_left_on(snapshot))
         return None
-    if not has_running_job and missing_kubelet.should_drop_shutdown(snapshot, deps.settings):
+    if not has_running_job and _is_kubelet_missing(deps, snapshot, claim):
         _report_missing_kubelet(deps, snapshot)
         _complete(deps, claim, end_reason(claim), missing_kubelet.describe(snapshot)[1], power_unknown=True)
         return None
@@ -223,9 +223,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
     is_gone = claim.status.reason is Reason.MACHINE_GONE and not claim.status.shutdown_job_name
-    if (is_gone or snapshot.claim_needs_shutdown(claim)) and missing_kubelet.should_drop_shutdown(
-        snapshot, deps.settings
-    ):
+    if (is_gone or snapshot.claim_needs_shutdown(claim)) and _is_kubelet_missing(deps, snapshot, claim):
         _report_missing_kubelet(deps, snapshot)
     elif not confirmed_off and not left_to_owner:
         if not _should_give_up_shutdown(deps.settings, snapshot, claim):
@@ -260,6 +258,12 @@ def _finalize_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot
     if snapshot.power is PowerState.OFF and snapshot.claim_needs_shutdown(claim):
         _report_power_unknown(deps, snapshot, "the machine was reclaimed before its shutdown was confirmed")
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
+
+
+def _is_kubelet_missing(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the shutdown is dropped for lack of a kubelet. None is expected if no Job was created."""
+    was_never_started = deps.unlaunched.awaits_cancellation(snapshot, claim.uid)
+    return not was_never_started and missing_kubelet.should_drop_shutdown(snapshot, deps.settings)
 
 
 def _report_missing_kubelet(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:

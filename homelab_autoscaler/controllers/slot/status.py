@@ -143,9 +143,10 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
 
 
 def _kubelet_missing(snapshot: SlotSnapshot) -> Condition | None:
-    if not missing_kubelet.is_reported(snapshot.slot) or snapshot.is_running or snapshot.is_reclaimed:
+    reported = find_condition(snapshot.slot.status.conditions, SlotCondition.POWER_UNKNOWN)
+    if not (reported and missing_kubelet.is_reported(snapshot.slot)) or snapshot.is_running or snapshot.is_reclaimed:
         return None
-    return new_condition(SlotCondition.NEEDS_HUMAN, True, *missing_kubelet.describe(snapshot))
+    return new_condition(SlotCondition.NEEDS_HUMAN, True, reported.reason, reported.message)
 
 
 def _powers_on_by_itself(deps: ControllerDependencies, snapshot: SlotSnapshot) -> list[Condition]:

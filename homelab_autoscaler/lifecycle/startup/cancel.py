@@ -130,6 +130,11 @@ class UnlaunchedStartups:
         with self._lock:
             self._claim_uids.pop(slot_key, None)
 
+    def awaits_cancellation(self, snapshot: SlotSnapshot, claim_uid: str) -> bool:
+        """Return whether `StartupCanceller` is about to cancel the pending shutdown of this ended claim."""
+        is_tracked = self.claim_uid(snapshot.key) == claim_uid
+        return is_tracked and bool(pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid))
+
     def claim_uid(self, slot_key: _SlotKey) -> str:
         """Return the UID of the claim that certainly sent no power command, or ""."""
         with self._lock:

@@ -4,7 +4,7 @@ import pytest
 from virtual.queries import job_commands
 
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import NodeReclaim
+from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.cli.commands.explain import format_explanation
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
@@ -74,6 +74,15 @@ def test_waiting_reason_is_reported_immediately_and_again_when_job_fails(cluster
     cluster.until("JobFailed is set", lambda: cluster.condition(cluster.slot(), "JobFailed"), within=300, step=5)
     assert message in cluster.condition(cluster.slot(), "JobFailed").message
     assert command not in job_commands(cluster)
+
+
+def test_pool_is_degraded_while_a_job_lacks_its_secret(cluster):
+    missing = NotReadyYetError('secret "ssh" not found', waiting="ContainerCreating")
+    start_job(cluster, "on", kubelet_error=missing)
+    cluster.run(8)
+    assert cluster.get(Group, "pool").status.health == "degraded"
+    cluster.set_power_script("on", "m")
+    cluster.until("healthy", lambda: cluster.get(Group, "pool").status.health == "healthy", within=200, step=5)
 
 
 @pytest.mark.exhaustive

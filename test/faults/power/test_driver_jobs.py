@@ -224,6 +224,17 @@ def request_probe(cluster, value):
     cluster.client.patch(Node, "m", "lab", patch)
 
 
+def test_pool_is_degraded_from_a_failed_probe_until_the_next_boot(redfish_cluster):
+    cluster, result = redfish_cluster, PowerResult(message='Secret "bmc" does not exist')
+    cluster.set_power_script("query", "m", commands_sent=0, code=ExitCode.SETTING, result=result)
+    request_probe(cluster, "1")
+    cluster.run(10)
+    assert cluster.get(Group, "pool").status.health == "degraded"
+    cluster.claim_and_wait_until_ready()
+    cluster.run(1)
+    assert cluster.get(Group, "pool").status.health == "healthy"
+
+
 def test_probe_reports_why_its_pod_cannot_start(redfish_cluster):
     redfish_cluster.set_power_script("query", "m", image_missing=True)
     request_probe(redfish_cluster, "1")

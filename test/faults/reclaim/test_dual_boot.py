@@ -11,11 +11,12 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
@@ -215,3 +216,23 @@ def test_startup_may_not_cycle_a_relay_that_the_owner_has_left_on(cluster, owner
     annotations = cluster.raw("batch", "jobs", job.name)["spec"]["template"]["metadata"]["annotations"]
     assert not job.suspended
     assert PowerRequest.from_json(annotations[names.ANNOTATION_POWER_REQUEST]).keep_relay_on is keeps_relay_on
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_denied_startup_job_is_not_blamed_on_another_operating_system(cluster, restarts):
+    cluster.add_machine(slot=OWNED)
+    cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="batch/jobs", subresource=""))
+    claim = cluster.create_claim()
+    cluster.run(60)
+    assert cluster.get(Group, "pool").status.health == "degraded"
+    if restarts:
+        cluster.restart()
+        cluster.run(60)
+    cluster.delete_claim(claim)
+    cluster.run(200)
+    assert cluster.claims() == []
+    assert not any("operating system" in entry.message for entry in cluster.slot().status.conditions)
+    if restarts:
+        assert "denied the startup Job" in cluster.condition(cluster.slot(), "NeedsHuman").message
+    else:
+        assert cluster.slot().status.display_status == "Off"
