@@ -117,6 +117,7 @@ def panel_rows() -> dict[str, list[Panel]]:
     machine = "{{group}}/{{slot}}"
     problem_matcher = f'condition=~"{"|".join(PROBLEM_CONDITIONS)}"'
     # Fall back to 0 only while pool metrics exist. Missing data must not look healthy.
+    by_power_state = f"sum by (state) ({gauge_query('slot_power_state', 'slot, state')})"
     problem_count = (
         f"count({gauge_query('slot_condition', 'slot', problem_matcher)}) or 0 * {phase_count_query(SlotPhase.OFF)}"
     )
@@ -146,7 +147,7 @@ def panel_rows() -> dict[str, list[Panel]]:
             Panel(
                 "timeseries",
                 "Machines by power state",
-                {"{{state}}": f"sum by (state) ({gauge_query('slot_power_state', 'slot, state')})"},
+                {"{{state}}": f'label_replace({by_power_state}, "state", "NotInCluster", "state", "NoNode")'},
             ),
             Panel(
                 "timeseries",

@@ -2,6 +2,7 @@
 
 import gc
 import os
+import time
 from itertools import islice
 
 import pytest
@@ -44,3 +45,13 @@ def pytest_collection_modifyitems(items):
         share = long_tests[number::workers]
         ordered += [*share, *islice(remaining, max(0, len(items) // workers - len(share)))]
     items[:] = [*ordered, *remaining]
+
+
+@pytest.fixture
+def berlin_time_zone():
+    """Make Berlin the local time zone of this process."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", "Europe/Berlin")
+        time.tzset()
+        yield
+    time.tzset()

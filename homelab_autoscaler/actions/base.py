@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.util.time_zones import format_in_zone
+from homelab_autoscaler.util.time_zones import format_in_zone, format_local
 
 if TYPE_CHECKING:
     from datetime import datetime, tzinfo
@@ -47,7 +47,7 @@ class Actor:
 
     def format_time(self, timestamp: datetime) -> str:
         """Format a time like `Wed 04 Mar 18:00 CET`, or as RFC 3339 if the actor has a `zone`."""
-        return format_in_zone(timestamp, self.zone) if self.zone else f"{timestamp.astimezone():%a %d %b %H:%M %Z}"
+        return format_in_zone(timestamp, self.zone) if self.zone else format_local(timestamp)
 
 
 @dataclass(slots=True)

@@ -14,7 +14,6 @@ from homelab_autoscaler.schedule.evaluation import current_calendar
 from homelab_autoscaler.schedule.parser import Blocks, format_override, parse_override, parse_schedule, validate_spec
 from homelab_autoscaler.schedule.window import SEARCH_HORIZON, Calendar, ScheduleOverride, is_window_open, next_change
 from homelab_autoscaler.util.time_zones import to_utc_second
-from homelab_autoscaler.views.times import format_local_time
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -81,8 +80,7 @@ def _override(actor: Actor, machine: ScheduledMachine, compute_override: Compute
     override = parse_override(machine.metadata.annotations)
     if override is None:
         return Outcome([f'schedule "{machine.name}" follows its normal hours again'], written=machine)
-    in_schedule_zone = format_local_time(override.until, require_calendar(machine).zone, now)
-    until = actor.format_time(override.until) if actor.zone else in_schedule_zone
+    until = actor.format_time(override.until)
     state = "open" if override.open else "closed"
     return Outcome([f'schedule "{machine.name}" is kept {state} until {until}'], written=machine)
 

@@ -7,7 +7,7 @@ import gc
 import os
 import sys
 
-from homelab_autoscaler.cli.program import COMPLETE_VARIABLE, as_invoked, program_name
+from homelab_autoscaler.cli.program import COMPLETE_VARIABLE, for_terminal, program_name
 
 _SERVERS = frozenset({"manager", "home-assistant", "dashboard", "demo"})
 
@@ -57,7 +57,7 @@ def _run_typer_app(arguments: list[str] | None) -> int:
             return exit_request.code
         return CommandExitCode.OK if exit_request.code is None else CommandExitCode.FAILED
     except (ActionError, CommandError) as error:
-        print(f"Error: {as_invoked(str(error))}", file=sys.stderr)  # noqa: T201 - CLI output
+        print(f"Error: {for_terminal(str(error))}", file=sys.stderr)  # noqa: T201 - CLI output
         action_code = CommandExitCode.USAGE if isinstance(error, InvalidInputError) else CommandExitCode.FAILED
         return error.code if isinstance(error, CommandError) else action_code
     except KeyboardInterrupt:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from enum import IntEnum
 
-from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.program import for_terminal
 
 
 class CommandExitCode(IntEnum):
@@ -50,4 +50,4 @@ class UsageError(CommandError):
 def warn(message: str) -> None:
     """Print a warning on stderr, unless the message is empty."""
     if message:
-        print(f"Warning: {as_invoked(message)}", file=sys.stderr)  # noqa: T201 - CLI output
+        print(f"Warning: {for_terminal(message)}", file=sys.stderr)  # noqa: T201 - CLI output

@@ -25,6 +25,7 @@ from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, SOURCES, awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_probe import probe_devices
+from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.doctor.power_cycle import (
     PowerCycleStep,
     power_cycle_blockers,
@@ -35,6 +36,7 @@ from homelab_autoscaler.doctor.power_cycle import (
     startup_steps,
 )
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
+from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
 from homelab_autoscaler.lifecycle.power_status.probes import ACTIVITY_PROBE_PREFIX, NO_LOGINS_PROBE_PREFIX
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.runtime import MergePatch, get_or_none
@@ -269,6 +271,10 @@ class PowerCycleRunner:
             if self._slot.spec.probe and current.status.ready_at and not current.status.power_requested_at:
                 raise self._came_up_error()
             self._print_new_conditions(slot_state.slot)
+            if (report := unanswered_wake(slot_state.slot, current)) and report not in self._printed:
+                self._printed.add(report)
+                self._print(f"         {report}.")
+                self._print("         The test waits in case the machine boots slowly. To stop it, press Ctrl-C.")
             return steps if current.phase is ClaimPhase.READY else []  # An empty list means "poll again".
 
         steps = self._wait_for(f"the {'machine' if self._slot.spec.probe else 'node'} is ready", poll_ready)
@@ -383,7 +389,7 @@ class PowerCycleRunner:
 
     def _print(self, line: str) -> None:
         self._printed_at = self._clock.monotonic()
-        self._echo(line)
+        self._echo(for_terminal(line))
 
     def _has_ready_claim(self) -> bool:
         claim = self._find_claim_that_wants_machine()

@@ -1,11 +1,15 @@
-"""The name under which the user runs this program, for help texts and suggested commands."""
+"""Adapts help texts and messages to the user: the name under which they run this program, and their time zone."""
 
 from __future__ import annotations
 
 import re
 import sys
+from contextlib import suppress
+from datetime import datetime
 from pathlib import Path
 from typing import Final
+
+from homelab_autoscaler.util.time_zones import TIMESTAMP_OR_CODE, format_local
 
 PROGRAM: Final = "homelab-autoscaler"
 COMPLETE_VARIABLE: Final = "_HOMELAB_AUTOSCALER_COMPLETE"
@@ -25,3 +29,14 @@ def program_name() -> str:
 def as_invoked(text: str) -> str:
     """Return the text with each `homelab-autoscaler ...` command in it changed to use `program_name`."""
     return _COMMAND_LINE.sub(program_name(), text)
+
+
+def for_terminal(message: str) -> str:
+    """Return a message with `as_invoked` applied and its times in local time. Do not use it for JSON or YAML."""
+    return as_invoked(TIMESTAMP_OR_CODE.sub(_localize, message))
+
+
+def _localize(match: re.Match[str]) -> str:
+    with suppress(ValueError, OverflowError, OSError):  # The date is invalid or out of range.
+        return format_local(datetime.fromisoformat(match["timestamp"])) if match["timestamp"] else match[0]
+    return match[0]

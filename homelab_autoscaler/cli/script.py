@@ -15,7 +15,7 @@ from homelab_autoscaler.cli import child_process
 from homelab_autoscaler.cli.connection import is_temporary
 from homelab_autoscaler.cli.errors import CommandError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
-from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.cli.wait import POLL_INTERVAL, actor_for, is_ready, machine_goal
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.stop import StopSignal
@@ -104,7 +104,7 @@ def wait_until_ready(cluster: Cluster, requests: Sequence[ScriptClaim], timeout:
                     raise
                 progress = "the API server is unavailable"
             if progress != shown.get(request, ""):
-                state = "is ready" if progress is None else f" {as_invoked(progress)}"
+                state = "is ready" if progress is None else f" {for_terminal(progress)}"
                 typer.echo(f"{format_age(elapsed):>6}  {name} {state}", err=True)
             shown[request] = progress
             if progress is not None and elapsed >= timeout:

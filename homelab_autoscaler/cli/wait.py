@@ -13,7 +13,7 @@ from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
-from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -67,7 +67,7 @@ def actor_for(cluster: Cluster) -> Actor:
 def print_outcome(outcome: Outcome) -> None:
     """Print an action's messages on stdout, and its warnings on stderr."""
     for message in outcome.messages:
-        typer.echo(as_invoked(message))
+        typer.echo(for_terminal(message))
     for message in outcome.warnings:
         warn(message)
 
@@ -163,7 +163,7 @@ def _wait(cluster: Cluster, goals: list[Goal], timeout: float) -> list[str]:
                 typer.echo(f"{format_age(elapsed):>6}  {goal.target.name} is {state}")
                 del pending[index]
             elif progress != previous:
-                typer.echo(f"{format_age(elapsed):>6}  {goal.target.name}  {as_invoked(progress)}")
+                typer.echo(f"{format_age(elapsed):>6}  {goal.target.name}  {for_terminal(progress)}")
                 pending[index] = progress
         if not pending or elapsed >= timeout:
             break

@@ -153,7 +153,7 @@ class MachineNeeds:
 
     def _describe(self, need: MachineNeed) -> BlockingPod:
         reason = "uses a share of the machine" if need.is_from_volume else "names the machine in needs-machines"
-        fix = "wait until it ends" if need.pod.is_task else "stop the pod while it is unused"
+        fix = ""
         if (node := self._view.node_named(need.pod.state.node_name)) and node.status_unknown:
             taint = f"run `kubectl taint node {node.name} {_OUT_OF_SERVICE}:NoExecute`"
             fix = f"bring its node {node.name} back. If you have checked that the node is off, you can instead {taint}"

@@ -18,6 +18,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, OnDrainTimeout, Reason
 from homelab_autoscaler.claim.sources import ROLLOUT, source_of
 from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -45,7 +46,7 @@ _REPLACEMENT_TIMEOUT: Final = timedelta(minutes=5)
 _CLOCK_SKEW: Final = timedelta(seconds=10)
 _NEVER: Final = datetime.max.replace(tzinfo=UTC)
 _ANNOTATE: Final = f"annotate the pod with {names.ANNOTATION_SAFE_TO_EVICT}=true"
-_IGNORE: Final = "add the pod to wakeOnDemand.ignorePods of the pool"
+FIX_PREFIX: Final = "Fix: "
 _SCALE_TO_ZERO: Final = "scale its workload to zero while it is unused"
 
 
@@ -55,16 +56,19 @@ class BlockingPod(NamedTuple):
     Attributes:
         pod: The pod.
         reason: The rest of a sentence about the pod, such as "has no controller".
-        fix: What a user can do about that, as an imperative.
+        fix: What a user can do about that, as an imperative. Empty if the pod is doing normal work.
+        is_misconfigured: Whether the fix also applies to a pod for which the machine was woken.
     """
 
     pod: PodSummary
     reason: str
-    fix: str
+    fix: str = ""
+    is_misconfigured: bool = False
 
     def describe(self) -> str:
         """Return the reason and the fix. Everything that shows why a pod keeps a machine on uses this text."""
-        return f"Pod {self.pod.key} {self.reason}. Fix: {self.fix}."
+        outlook = f"{FIX_PREFIX}{self.fix}" if self.fix else "The machine stays on while the pod runs"
+        return f"Pod {self.pod.key} {self.reason}. {outlook}."
 
 
 class _Eviction(Enum):
@@ -111,6 +115,8 @@ class Usage:
         blocking_pods = [verdict for _, verdict in verdicts if isinstance(verdict, BlockingPod)]
         if moving := [pod for pod, verdict in verdicts if verdict is _Eviction.IF_IT_FITS_ELSEWHERE]:
             blocking_pods += self._find_unplaced(moving, slot.spec.kubernetes_node_name)
+        woken_for = {key for claim in self.view.claims_of(slot) if claim.active for key in templates_of(claim)}
+        blocking_pods = [entry._replace(fix="") if _is_working(entry, woken_for) else entry for entry in blocking_pods]
         return sorted(blocking_pods, key=lambda entry: (entry.pod.metadata.creation_timestamp or _NEVER, entry.pod.key))
 
     def find_fitting(self, slot: Node, pods: Sequence[PodSummary]) -> set[str]:
@@ -185,8 +191,7 @@ class Usage:
         """
         safe_to_evict, budgets = pod.metadata.annotations.get(names.ANNOTATION_SAFE_TO_EVICT), self._budgets_of(pod)
         if safe_to_evict == "false":
-            fix = f"remove the annotation, or {_SCALE_TO_ZERO}"
-            yield BlockingPod(pod, "has the annotation safe-to-evict: false", fix)
+            yield BlockingPod(pod, "has the annotation safe-to-evict: false", _SCALE_TO_ZERO)
         yield self._check_stuck(pod, slot)
         if is_instance_manager(pod):
             yield _Eviction.ALWAYS  # Only a drain can find out whether Longhorn removes its budget.
@@ -221,7 +226,8 @@ class Usage:
             problem = "was still protected by Longhorn's PodDisruptionBudget"
             fix = "in Longhorn, disable scheduling on this node and evict its replicas"
         reason = f"{problem} in the last drain, so the next attempt is at {format_time(record.retry_at)}"
-        return BlockingPod(pod, reason, f"{fix}. To try again now, run `homelab-autoscaler unclaim {slot.name}`")
+        fix += f". To try again now, run `homelab-autoscaler unclaim {slot.name}`"
+        return BlockingPod(pod, reason, fix, is_misconfigured=True)
 
     def _releases_before(self, slot: Node) -> list[MovedPods]:
         """Return the records of the releases whose pods were not meant to end up on this machine.
@@ -251,7 +257,7 @@ class Usage:
         """Return the pods for which the other nodes have no certain place."""
         evicted = filter(is_workload, self.view.pods_on(own_node))
         unplaced = self._destinations.find_unplaced(pods, own_node, evicted)
-        return [BlockingPod(entry.pod, entry.reason, _fix_placement(entry)) for entry in unplaced]
+        return map(_describe_unplaced, unplaced)
 
     @cached_property
     def _destinations(self) -> Destinations:
@@ -286,12 +292,19 @@ class Usage:
         return budgets
 
 
+def _is_working(entry: BlockingPod, woken_for: set[str]) -> bool:
+    """Return whether the pod ends by itself or is what the machine was woken for. A fix would interrupt its work."""
+    return entry.pod.is_task or (template_key(entry.pod) in woken_for and not entry.is_misconfigured)
+
+
 def _check_budgets(
     pod: PodSummary, budgets: Sequence[PodDisruptionBudget], evictions: Counter[str]
 ) -> BlockingPod | None:
     if len(budgets) > 1:
         reason = "has several PodDisruptionBudgets, so it cannot be evicted"
-        return BlockingPod(pod, reason, "change their selectors so that only one matches the pod")
+        return BlockingPod(
+            pod, reason, "change their selectors so that only one matches the pod", is_misconfigured=True
+        )
     if budgets and evictions[budgets[0].uid] > budgets[0].evictions_allowed:
         reason = f'is protected by PodDisruptionBudget "{budgets[0].name}"'
         return BlockingPod(pod, reason, "run a second replica on another node, or relax the PodDisruptionBudget")
@@ -302,10 +315,12 @@ def _check_return(pod: PodSummary, releases: Sequence[MovedPods], now: datetime)
     """Check whether the pod's replacement would be, or has been, placed on the machine again."""
     if toleration := describe_drain_toleration(pod.needs.tolerations):
         reason = f"would come back to the cordoned node, because of its {toleration}"
-        return BlockingPod(pod, reason, "narrow that toleration to the taints that the pod needs")
+        return BlockingPod(
+            pod, reason, "narrow that toleration to the taints that the pod needs", is_misconfigured=True
+        )
     if any(record.is_replaced_by(pod, now) for record in releases):
-        fix = f"remove what ties it to this node, such as spec.nodeName, or {_IGNORE}"
-        return BlockingPod(pod, "came back after the last attempt to move it", fix)
+        fix = "remove what ties it to this node, such as spec.nodeName"
+        return BlockingPod(pod, "came back after the last attempt to move it", fix, is_misconfigured=True)
     return None
 
 
@@ -324,16 +339,17 @@ def _check_local_data(pod: PodSummary) -> BlockingPod | None:
 def _check_replacement(pod: PodSummary) -> BlockingPod | None:
     """Check whether a new pod would continue the pod's work."""
     if not pod.controller_kind:
-        return BlockingPod(pod, "has no controller", f"delete it when it is no longer needed, or {_ANNOTATE}")
+        return BlockingPod(pod, "has no controller", "delete it when it is no longer needed")
     if pod.is_task:
-        reason = "belongs to a running Job" if pod.controller_kind == "Job" else "runs to completion"
-        return BlockingPod(pod, reason, f"wait until it ends, or if it may be interrupted, {_ANNOTATE}")
+        return BlockingPod(pod, "belongs to a running Job" if pod.controller_kind == "Job" else "runs to completion")
     return None
 
 
-def _fix_placement(unplaced: UnplacedPod) -> str:
+def _describe_unplaced(unplaced: UnplacedPod) -> BlockingPod:
     if unplaced.fits_if_taints_honored:
-        return "set nodeTaintsPolicy: Honor in its topologySpreadConstraints"
-    if unplaced.obstacle is not None:
-        return "make that constraint a preference, or run fewer replicas"
-    return f"{_SCALE_TO_ZERO}, let it run on a node that stays on, or {_IGNORE}"
+        fix = "set nodeTaintsPolicy: Honor in its topologySpreadConstraints"
+    elif unplaced.obstacle is not None:
+        fix = "make that constraint a preference, or run fewer replicas"
+    else:
+        return BlockingPod(unplaced.pod, unplaced.reason, f"{_SCALE_TO_ZERO}, or let it run on a node that stays on")
+    return BlockingPod(unplaced.pod, unplaced.reason, fix, is_misconfigured=True)

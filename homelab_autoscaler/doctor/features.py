@@ -12,6 +12,7 @@ from homelab_api.control_plane import control_plane_marker
 from homelab_api.v2alpha1 import ClaimCondition, UpsState
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
+from homelab_autoscaler.demand.usage import FIX_PREFIX
 from homelab_autoscaler.doctor.conditions import condition_findings
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.doctor.neighbours import Service
@@ -56,7 +57,8 @@ def _check_stray_pods(state: DoctorState) -> Iterator[Finding]:
         if slot and idle and claim.wants_machine and claim.status.stray_pod:
             message = f"Only pods that did not wake the machine keep it on. {sentence(sanitize_message(idle.message))}"
             fix = f"Apply the fix for each pod. To keep the machine on, run `homelab-autoscaler claim {slot.name}`."
-            yield DoctorCheck.WAKE_ON_DEMAND.warning(message, state.name_of(slot), fix=fix)
+            if FIX_PREFIX in message:  # Otherwise only Jobs are running.
+                yield DoctorCheck.WAKE_ON_DEMAND.warning(message, state.name_of(slot), fix=fix)
 
 
 def check_ups(state: DoctorState) -> Iterator[Finding]:

@@ -14,6 +14,7 @@ from homelab_api.conditions import find_condition, new_condition
 from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -72,7 +73,7 @@ class AutoscalerCallTracker:
                 "config/components/cluster-autoscaler"
             )
             return [new_condition(GroupCondition.AUTOSCALER_CONNECTED, False, "NeverCalled", message)]
-        since = f"since {self._last_call:%Y-%m-%d %H:%M} UTC" if self._last_call else "since the operator started"
+        since = f"since {format_in_zone(self._last_call)}" if self._last_call else "since the operator started"
         message = (
             f"Cluster Autoscaler has not called the operator {since}. Check that its pod is running, and check the "
             "address and certificates in its cloud-config"

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition
+from homelab_api.v2alpha1.demand import WakeOnDemandStatus
 from homelab_autoscaler.demand.idle_claims import is_released_when_idle, release_due_at
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
@@ -28,12 +30,30 @@ def idle_report(claim: NodeClaim | None, group: Group | None) -> IdleReport | No
     return IdleReport(None, sanitize_message(condition.message))
 
 
+def without_repeated_pod(need: str, earlier: str) -> str:
+    """Return an `IdleReport.kept_on_by` that begins with "That pod" if the text before it has named its first pod."""
+    key, _, rest = need.removeprefix("Pod ").partition(" ")
+    is_repeated = need.startswith("Pod ") and re.search(rf"pod {re.escape(key)}(?!\.?[\w-])", earlier)
+    return f"That pod {rest}" if is_repeated else need
+
+
 def wake_on_demand_report(group: Group | None) -> WakeOnDemandReport | None:
     """Return the pool's wake on demand, or None if the pool does not use it."""
     if group is None or (spec := group.spec.wake_on_demand) is None:
         return None
-    status = group.status.wake_on_demand
-    return WakeOnDemandReport(spec.pods, spec.idle_timeout.total_seconds(), status.unserved_pods if status else None)
+    status = group.status.wake_on_demand or WakeOnDemandStatus()
+    pod = sanitize_message(status.first_unserved_pod or "") or None
+    return WakeOnDemandReport(spec.pods, spec.idle_timeout.total_seconds(), status.unserved_pods, pod)
+
+
+def describe_unserved_pods(reports: Iterable[WakeOnDemandReport | None]) -> str:
+    """Return one message about the pods that no machine can take, or "". Every pool reports the same pods."""
+    report = next((entry for entry in reports if entry and entry.unserved_pods), None)
+    if report is None or report.unserved_pods is None:
+        return ""
+    pod = report.first_unserved_pod or "NAMESPACE/NAME"
+    others = f" and {report.unserved_pods - 1} more" if report.unserved_pods > 1 else ""
+    return f"No machine can take pending pod {pod}{others}. To see why, run `homelab-autoscaler explain pod/{pod}`."
 
 
 def reported_trigger(groups: Iterable[Group]) -> Trigger:

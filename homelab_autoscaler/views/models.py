@@ -121,7 +121,9 @@ class WakeOnDemandReport(JsonView):
     """All or Pinned."""
     idle_timeout_seconds: float
     unserved_pods: int | None
-    """The number of pending pods that no machine can take."""
+    """The number of pending pods that no machine of any pool can take."""
+    first_unserved_pod: str | None
+    """One of those pods, as NAMESPACE/NAME."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +133,7 @@ class IdleReport(JsonView):
     release_at: datetime | None
     """Null unless the machine is idle and nothing else keeps it on."""
     kept_on_by: str | None
-    """The first pods that need the machine, each with the reason and the fix, or what else keeps it on."""
+    """The first pods that need the machine, each with the reason and any fix, or what else keeps it on."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,6 +27,7 @@ from homelab_autoscaler.claim.sources import (
 from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
 from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
 from homelab_autoscaler.phase.observation import Heartbeat
@@ -39,7 +40,7 @@ from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.util.time_zones import format_in_zone
-from homelab_autoscaler.views.demand import backoff_ends, idle_report
+from homelab_autoscaler.views.demand import backoff_ends, idle_report, without_repeated_pod
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.maintenance import maintenance_report
 
@@ -135,7 +136,8 @@ def summarize_slot(
     backoff_note = (
         f"some pods cannot wake it until {format_in_zone(backoff_until)}" if backoff_until and not claim else ""
     )
-    notes = (_keep_off_note(machine), reason, shed_note, backoff_note, _idle_note(idle), _maintenance_note(maintenance))
+    idle_note = _idle_note(idle, reason)
+    notes = (_keep_off_note(machine), reason, shed_note, backoff_note, idle_note, _maintenance_note(maintenance))
     return SlotSummary(
         slot=slot.name,
         group=slot.group,
@@ -159,12 +161,12 @@ def _keep_off_note(machine: MachineObjects) -> str:
     return keep_off.describe(format_in_zone) if keep_off else ""
 
 
-def _idle_note(idle: IdleReport | None) -> str:
+def _idle_note(idle: IdleReport | None, reason: str) -> str:
     if idle is None:
         return ""
     if idle.release_at:
         return f"idle, released {format_in_zone(idle.release_at)}"
-    first = (idle.kept_on_by or "").partition(". ")[0]  # `explain` shows the fix and the other pods.
+    first = without_repeated_pod(idle.kept_on_by or "", reason).partition(". ")[0]  # `explain` shows the rest.
     return first[:1].lower() + first[1:]
 
 
@@ -255,11 +257,14 @@ def _describe_unfinished_job(machine: MachineObjects) -> str:
 
 
 def _not_ready_reason(machine: MachineObjects) -> str:
+    is_booting = machine.slot.status.display_status is DisplayStatus.BOOTING
+    if is_booting and not machine.observation.is_running and (report := unanswered_wake(machine.slot, machine.claim)):
+        return report
     if machine.slot.spec.probe:
         return machine.observation.unusable_reason or "finishing the startup"
     if not machine.has_read(CoreNode, Group):
         return "the node could not be read"
-    if machine.node is None and machine.slot.status.display_status is DisplayStatus.BOOTING:
+    if machine.node is None and is_booting:
         return "waiting for the node to join the cluster"
     return machine.observation.unusable_reason or "the node can accept pods; finishing the startup"
 

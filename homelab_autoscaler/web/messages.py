@@ -15,13 +15,9 @@ from markupsafe import Markup, escape
 
 from homelab_api.meta import format_time
 from homelab_autoscaler.slot.freeze import UNFREEZE_HINT
+from homelab_autoscaler.util.time_zones import TIMESTAMP_OR_CODE
 
 _UNFREEZE_SENTENCE: Final = re.compile(rf"\. {re.escape(UNFREEZE_HINT)} `[^`]+`")
-_MARKED_UP: Final = re.compile(
-    r"`(?P<code>[^`]+)`"
-    # A timestamp in quotes or after an equals sign is a value that the user may need to copy.
-    r'|(?<![\w"=])(?P<timestamp>\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d))'
-)
 
 
 def format_utc(at: datetime) -> str:
@@ -40,7 +36,7 @@ def message_html(message: str) -> Markup:
     """Escape an untrusted message, and mark up its timestamps and its text in backticks."""
     text = _UNFREEZE_SENTENCE.sub("", message)  # The pool's menu has a button for it.
     parts, position = [], 0
-    for match in _MARKED_UP.finditer(text):
+    for match in TIMESTAMP_OR_CODE.finditer(text):
         parts += [escape(text[position : match.start()]), _match_html(match)]
         position = match.end()
     return Markup().join([*parts, text[position:]])

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import structlog
 
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
+from homelab_autoscaler.views.demand import describe_unserved_pods
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.pool import PoolReporter
 from homelab_autoscaler.views.ups import ups_report
@@ -188,6 +189,8 @@ class OverviewPage:
         yield "events", "shared", shown_events
         yield "totals", "pool", (report.counts, report.energy)
         yield "problems", "shared", report.problems
+        yield "pending_pods", "pool", describe_unserved_pods(group.wake_on_demand for group in report.groups)
+        yield "legend", "shared", {span.status for machine in report.machines for span in machine.timeline}
         yield "energy", "shared", report.energy
         yield "reclaims", "pool", report.reclaims
         yield (

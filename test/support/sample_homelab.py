@@ -107,8 +107,8 @@ class SampleHomelab:
         plane.install_crds(Path(__file__).parents[2] / "config" / "crd" / "bases")
         plane.client.create("/api/v1/namespaces", {"metadata": {"name": "homelab"}})
         tariff = {"pricePerKWh": "0.32", "currency": "EUR", "timeZone": ZONE}
-        for pool in ("rack", "workstations"):
-            self.put("Group", pool, {"health": "healthy"}, spec={"energy": tariff})
+        for pool, health in (("rack", "degraded"), ("workstations", "healthy")):
+            self.put("Group", pool, {"health": health}, spec={"energy": tariff})
         for name, row in MACHINES.items():
             self.slot(name, *row)
         self._create_active_machines()

@@ -59,7 +59,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
         expect(row(page, "rack-1").locator("path")).to_have_class(
             ["Off", "Ready", "ScalingDown", "PoweringOff", "Booting", "Ready"]
         )
-        expect(row(page, "rack-3")).to_contain_text(re.compile(r"rack-3-19d6f3b4\s+must boot by [\d :-]+ UTC"))
+        expect(row(page, "rack-3")).to_contain_text(re.compile(r"must boot by [\d :-]+ UTC"))
         expect(row(page, "rack-4")).to_contain_text("power: off")
         expect(row(page, "desk-1")).to_contain_text("schedule opens")
         expected = {
@@ -75,7 +75,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
             "details": "Rule",
             "boots": "after 90 s",
             "jobs": "the BMC reports power on",
-            "claims": "rack-1-5d21c0e7",
+            "claims": "Requested by pod ai/ollama-0",
         }
         for part, text in (expected | {"energy": "EUR", "events": "Machine rack-1 is being powered on."}).items():
             expect(page.locator(f"#{part}:visible")).to_contain_text(text)

@@ -265,3 +265,22 @@ def test_web_ui_without_sign_in_has_no_buttons_and_rejects_actions(origin):
         open_url(request)
     with error.value:
         assert "read-only" in json.load(error.value)["error"]
+
+
+def test_overview_names_a_pending_pod_once_and_has_no_claim_names_or_unused_statuses(origin, homelab):
+    def set_wake_on_demand(spec, status):
+        for pool in ("rack", "workstations"):
+            homelab.plane.client.patch(f"{homelab.path('Group')}/{pool}", {"spec": {"wakeOnDemand": spec}})
+            homelab.report("Group", pool, {"wakeOnDemand": status})
+
+    set_wake_on_demand({}, {"unservedPods": 1, "firstUnservedPod": "ai/huge"})
+    try:
+        homelab.plane.eventually(lambda: read_url(origin).count("wake on demand") == 2, "both pools")
+        homelab.plane.eventually(lambda: read_url(origin).count("pending pod ai/huge") == 1, "the pod")
+        page = read_url(origin)
+    finally:
+        set_wake_on_demand(None, None)
+        homelab.plane.eventually(lambda: "wake on demand" not in read_url(origin), "the original pools")
+    assert "rack-1-7f4b9c00" not in page
+    legend = page.partition('id="legend"')[2].partition("</p>")[0]
+    assert ("Reclaimed" in legend, "Unmanaged" in legend) == (True, False)

@@ -134,3 +134,5 @@ class WakeOnDemandStatus(KubeModel):
     """Pods with a lower priority wake no machine."""
     unserved_pods: int | None = None
     """Number of pending pods that no machine of any pool can take. Absent while pods cannot be watched."""
+    first_unserved_pod: Annotated[str | None, Bounds(max_length=317)] = None
+    """The first of those pods in alphabetical order, as `NAMESPACE/NAME`."""

@@ -165,7 +165,7 @@ class GroupHealth(StrEnum):
     HEALTHY = "healthy"
     """Every requested machine is ready or starting."""
     DEGRADED = "degraded"
-    """Some startups or shutdowns failed."""
+    """Some startups, shutdowns or power checks failed."""
     OFFLINE = "offline"
     """Startups failed and no machine is ready."""
     UNKNOWN = "unknown"

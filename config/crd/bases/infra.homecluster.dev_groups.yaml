@@ -899,6 +899,10 @@ spec:
                       cannot be watched.
                     type: integer
                     format: int64
+                  firstUnservedPod:
+                    description: The first of those pods in alphabetical order, as `NAMESPACE/NAME`.
+                    type: string
+                    maxLength: 317
               ups:
                 description: State of the UPS, if `spec.ups` is set.
                 type: object

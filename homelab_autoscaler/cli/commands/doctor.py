@@ -27,7 +27,7 @@ from homelab_autoscaler.cli.connection import (
 from homelab_autoscaler.cli.errors import CommandError, CommandExitCode, UsageError, warn
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
-from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.doctor import (
     autoscaler,
     conditions,
@@ -79,6 +79,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     taints.check_daemon_sets,
     taints.check_descheduler,
     devices.check_power_control,
+    devices.check_machine_addresses,
     servers.check_power_servers,
     standalone.check_probes,
     standalone.check_dependencies,
@@ -199,9 +200,9 @@ def _format_findings(findings: Sequence[Finding], *, color: bool) -> Iterator[st
     for finding in findings:
         text = f"{finding.subject}: {finding.message}" if finding.subject else finding.message
         status = typer.style(finding.status.value, fg=_COLORS.get(finding.status)) if color else finding.status
-        yield f"{status}  {finding.check:{width}}  {as_invoked(text)}"
+        yield f"{status}  {finding.check:{width}}  {for_terminal(text)}"
         if finding.fix:
-            yield f"      {'':{width}}  Fix: {as_invoked(finding.fix)}"
+            yield f"      {'':{width}}  Fix: {for_terminal(finding.fix)}"
     count = Counter(finding.status for finding in findings)
     yield f"\nSummary: {', '.join(f'{count[outcome]} {outcome}' for outcome in CheckOutcome)}"
 

@@ -24,7 +24,7 @@ from homelab_autoscaler.cli.errors import warn
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.output.status_table import format_deadline
 from homelab_autoscaler.cli.pods import find_pod, is_pod_reference, pending_pod_references
-from homelab_autoscaler.cli.program import as_invoked, program_name
+from homelab_autoscaler.cli.program import for_terminal, program_name
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -168,7 +168,7 @@ def format_explanation(explanation: Explanation | PodExplanation, now: datetime,
             "Details": [f"{line.title + ':':{width}}  {line.text}" for line in explanation.details if verbose],
         }
     paragraphs = ["\n  ".join([f"{heading}:", *lines]) for heading, lines in sections.items() if lines]
-    return as_invoked("\n\n".join([explanation.summary, *paragraphs]))
+    return for_terminal("\n\n".join([explanation.summary, *paragraphs]))
 
 
 app = single_command_app(explain)

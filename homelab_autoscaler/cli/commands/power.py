@@ -29,7 +29,7 @@ from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data, 
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.power_test import PowerCycleRunner, clean_up_on_signals
 from homelab_autoscaler.cli.power_transcript import ProbeTranscript, probe_with_transcripts
-from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.program import as_invoked, for_terminal
 from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.power.replies import describe_error
@@ -134,7 +134,7 @@ def _print_rows(rows: list[dict[str, str]], *, show_namespace: bool) -> None:
     columns = [column for column in rows[0] if show_namespace or column != "namespace"]
     table = Table(*(column.upper() for column in columns), box=None, pad_edge=False, header_style="bold")
     for row in rows:
-        table.add_row(*(Text(row[column]) for column in columns))
+        table.add_row(*(Text(for_terminal(row[column])) for column in columns))
     print_table(table)
 
 

@@ -35,11 +35,12 @@ from homelab_autoscaler.cli.output.status_table import (
     powered_on_machines,
     powered_on_table,
 )
-from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.util.time_zones import format_local
 from homelab_autoscaler.views.base import to_json
-from homelab_autoscaler.views.demand import wake_on_demand_report
+from homelab_autoscaler.views.demand import describe_unserved_pods, wake_on_demand_report
 from homelab_autoscaler.views.snapshot import (
     PoolSnapshot,
     is_pool_in_dry_run,
@@ -182,12 +183,14 @@ def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = Fals
         return capi
     if not snapshot.slots:
         where = f" in namespace {namespace}" if namespace else ""
-        return Text(as_invoked(f"No machines found{where}. To add some, run `homelab-autoscaler init`."))
+        return Text(for_terminal(f"No machines found{where}. To add some, run `homelab-autoscaler init`."))
     lines = [
         line
         for group in sorted(snapshot.groups, key=lambda group: natural_key(group.namespace, group.name))
         for line in _pool_lines(group, group.name if namespace else f"{group.namespace}/{group.name}", snapshot.at)
     ]
+    if unserved := describe_unserved_pods(map(wake_on_demand_report, snapshot.groups)):
+        lines.append(Text(for_terminal(unserved), "yellow"))
     table = pool_table(snapshot, wide=wide, with_namespace=namespace is None)
     pools = Stack(*lines, Text(), table) if lines else table
     return Stack(pools, Text(), capi) if capi_machines else pools
@@ -202,23 +205,18 @@ def _pool_lines(group: Group, name: str, now: datetime) -> Iterator[Text]:
         pods = "all pods" if demand.pods == WakeFor.ALL else "pods that are tied to one machine"
         yield Text(f"  Wake on demand: for {pods}, idle timeout {format_age(demand.idle_timeout_seconds)}")
         yield from _problem_lines(group, GroupCondition.WAKE_ON_DEMAND_READY, indent=4)
-        if demand.unserved_pods:
-            advice = "Run `homelab-autoscaler explain pod/NAME`."
-            yield Text(
-                as_invoked(f"    Pending pods that no machine can take: {demand.unserved_pods}. {advice}"), "yellow"
-            )
     if ups := ups_report(group):
         yield Text(f"  UPS: {ups.summary}", "bold red" if ups.power_cut else "")
         if ups.next_change:
             yield Text(f"    {format_deadline(ups.next_change, now)}")
-        yield from (Text(as_invoked(f"    {line.title}: {line.text}"), "red") for line in ups.warnings)
+        yield from (Text(for_terminal(f"    {line.title}: {line.text}"), "red") for line in ups.warnings)
     yield from _problem_lines(group, GroupCondition.INVALID_MAINTENANCE, indent=2)
 
 
 def _problem_lines(group: Group, condition_type: GroupCondition, indent: int) -> Iterator[Text]:
     for entry in GroupCondition.abnormal(group.status.conditions):
         if entry.type == condition_type:
-            yield Text(as_invoked(f"{' ' * indent}{entry.reason}: {sanitize_message(entry.message)}"), "red")
+            yield Text(for_terminal(f"{' ' * indent}{entry.reason}: {sanitize_message(entry.message)}"), "red")
 
 
 def _describe_counts(group: Group) -> str:
@@ -234,9 +232,9 @@ def _freeze_note(group: Group, now: datetime) -> str:
     if active_freeze is None:
         return "; dry run" if is_pool_in_dry_run(group) else ""
     if active_freeze.cause is not FreezeCause.FROZEN or annotation is None or annotation.until is None:
-        return f"; {active_freeze.message}"
+        return for_terminal(f"; {active_freeze.message}")
     reason = f" ({sanitize_message(annotation.reason)})" if annotation.reason else ""
-    return f"; frozen until {annotation.until.astimezone():%a %d %b %H:%M %Z}{reason}"
+    return f"; frozen until {format_local(annotation.until)}{reason}"
 
 
 def _status_json(snapshot: PoolSnapshot) -> JsonObject:

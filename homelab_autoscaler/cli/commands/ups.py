@@ -22,7 +22,7 @@ from homelab_autoscaler.cli.connection import (
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data, print_table
 from homelab_autoscaler.cli.output.status_table import format_age, plain_table
-from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, wait_seconds
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_cut import find_power_cut
@@ -86,7 +86,7 @@ def status(
             f"{state.state} (unreachable)" if state.unreachable_since else state.state,
             "-" if state.charge is None else f"{state.charge}%",
             format_age((now - state.since).total_seconds()) if state.since else "-",
-            as_invoked(row["message"]),
+            for_terminal(row["message"]),
         )
         table.add_row(*(Text(sanitize_message(cell)) for cell in cells))
     print_table(table)

@@ -12,11 +12,12 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import DisplayStatus, Reason, SlotCondition
 from homelab_api.v2alpha1.probe import ProbeState
-from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.util.time_zones import format_local
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.slot_summary import SlotSummary, summarize_slots
 
@@ -47,8 +48,10 @@ STATUS_STYLES: Final[dict[str, str]] = {
     DisplayStatus.UNMANAGED: "red",
     DisplayStatus.UNKNOWN: "red",
 }
-_POWER_LABELS: Final = {str(power): reason for power, reason in wording.POWER_REASONS.items()}
-"""The same single words as in kubectl's POWER column."""
+_POWER_LABELS: Final = {str(power): reason for power, reason in wording.POWER_REASONS.items()} | {
+    str(wording.KnownPower.NO_NODE): "NotInCluster"
+}
+"""Single words, so that the table works with awk."""
 
 
 def machine_rows(snapshot: PoolSnapshot) -> list[tuple[Node, SlotSummary]]:
@@ -90,7 +93,7 @@ def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bo
         }
         styles = {"STATUS": STATUS_STYLES.get(summary.status, "")}
         row = [Text(cell or "-", styles.get(header, "")) for header, cell in cells.items() if is_shown[header]]
-        table.add_row(*row, Text(as_invoked(summary.reason)))
+        table.add_row(*row, Text(for_terminal(summary.reason)))
     return table
 
 
@@ -104,7 +107,7 @@ def capi_table(machines: list[ScheduledMachine], *, with_namespace: bool) -> Tab
     for machine in sorted(machines, key=lambda machine: natural_key(machine.namespace, machine.name)):
         name = f"{machine.namespace}/{machine.name}" if with_namespace else f"sm/{machine.name}"
         cells = (name, machine.spec.cluster_name or "-", machine.status.phase or "-", machine.status.message)
-        table.add_row(*(Text(sanitize_message(cell)) for cell in cells))
+        table.add_row(*(Text(for_terminal(sanitize_message(cell))) for cell in cells))
     return table
 
 
@@ -133,11 +136,10 @@ def format_age(seconds: float) -> str:
 
 
 def format_deadline(deadline: Deadline, now: datetime) -> str:
-    """Format a deadline like `At 09:30:00 UTC (in 5m): The freeze ends.`."""
+    """Format a deadline like `Wed 04 Mar 09:30 CET (in 5m): The freeze ends.`."""
     at, seconds_left = deadline.at, (deadline.at - now).total_seconds()
     relative = f"in {format_age(seconds_left)}" if seconds_left >= 0 else f"{format_age(-seconds_left)} ago"
-    day = "" if at.date() == now.date() else f"{at:%Y-%m-%d} "
-    return f"At {day}{at:%H:%M:%S} UTC ({relative}): {deadline.text}"
+    return f"{format_local(at)} ({relative}): {for_terminal(deadline.text)}"
 
 
 ON: Final = "on"

@@ -212,7 +212,7 @@ class WakeReconciler:
             self._record(event)
         if failure is not None:
             raise failure
-        self._write_status(_WATCHING, len(plan.unserved))
+        self._write_status(_WATCHING, [pod.key for pod, _ in plan.unserved])
         return [deps.settings.requeue_delay] if wakes or new_events[_MAX_EVENTS_PER_BATCH:] else []
 
     def _record(self, event: _PodEvent) -> None:
@@ -259,12 +259,13 @@ class WakeReconciler:
             if old.get(key) != new.get(key):
                 self._enqueue_slot(Request(*key.split("/")))
 
-    def _write_status(self, condition: Condition | None, unserved_pods: int | None) -> None:
+    def _write_status(self, condition: Condition | None, unserved_pods: list[str] | None) -> None:
         deps, trigger = self._deps, self._deps.options.wake_trigger
         summary = WakeOnDemandStatus(
             namespaces=list(trigger.namespaces) or None,
             priority_cutoff=trigger.priority_cutoff,
-            unserved_pods=unserved_pods,
+            unserved_pods=None if unserved_pods is None else len(unserved_pods),
+            first_unserved_pod=min(unserved_pods or (), default=None),
         )
         for group in deps.cached.groups.list():
             conditions, status = group.status.conditions, None

@@ -43,6 +43,8 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
         expires_at = lock.expires_at(snapshot.now, settings.lock_timeout, settings.lock_hold_limit)
         lock_text = f"{lock.describe()}, expires at {format_time(expires_at)}"
     shown = with_reported_heartbeat(snapshot)
+    power = wording.power_from_snapshot(shown)
+    power_label = "not in the cluster" if power is wording.KnownPower.NO_NODE else power
     lines = [
         Line("Pool", snapshot.slot.group or "none"),
         Line("Node", snapshot.node_name),
@@ -52,7 +54,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
         Line("Reclaimed", (sanitize_message(reclaim.spec.reason) or "yes") if reclaim else ""),
         Line("Freeze", snapshot.freeze.message if snapshot.freeze else ""),
         Line("Schedule", schedule_text),
-        Line("Power", f"{wording.power_from_snapshot(shown)}: {wording.describe_power(shown)}"),
+        Line("Power", f"{power_label}: {wording.describe_power(shown)}"),
         Line(
             "Accepts pods" if snapshot.node_name else "Usable",
             "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}",

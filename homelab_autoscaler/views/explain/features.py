@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.views.demand import backoff_ends, idle_report
+from homelab_autoscaler.views.demand import backoff_ends, idle_report, without_repeated_pod
 from homelab_autoscaler.views.models import Deadline
 from homelab_autoscaler.views.power_off import describe_power_off
 from homelab_autoscaler.views.text import sentence
@@ -49,11 +49,11 @@ def describe_requesters(slot: Node, group: Group | None) -> str:
     return "a pending pod, a schedule or a user"
 
 
-def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None) -> Iterator[str]:
-    """Yield further sentences about what happens next."""
+def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None, summary: str) -> Iterator[str]:
+    """Yield further sentences about what happens next. They follow `summary`."""
     idle = idle_report(snapshot.owning_claim, snapshot.group)
     if idle and idle.kept_on_by and activity.reported_wait(snapshot.slot) is None:
-        yield sentence(idle.kept_on_by)
+        yield sentence(without_repeated_pod(idle.kept_on_by, summary))
     if record := ShedClaim.read(snapshot.slot):
         unless = ", unless it has expired by then" if record.expires_at else ""
         yield f"Its claim is created again when the pool resumes{unless}."

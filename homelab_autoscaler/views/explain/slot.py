@@ -45,6 +45,7 @@ from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     claim_drain_timeout,
     current_drain_start,
@@ -52,6 +53,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     effective_drain_spec,
     shed_drain_timeout,
 )
+from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.phase import is_cordoned_by_talos
 from homelab_autoscaler.schedule.slot_schedule import has_grace_period
@@ -126,7 +128,7 @@ def explain_slot(
         status=status,
         summary=summary,
         conditions=tuple(line for line in condition_lines(_abnormal_conditions(snapshot)) if line.text not in summary),
-        next=" ".join([next_step, *pool_outlook(snapshot, maintenance)]),
+        next=" ".join([next_step, *pool_outlook(snapshot, maintenance, summary)]),
         deadlines=tuple(sorted(deadlines, key=lambda deadline: deadline.at)),
         actions=tuple(_actions(snapshot, status, commands, closed_schedule)),
         details=detail_lines(snapshot, settings, schedule_text),
@@ -200,6 +202,8 @@ def _why_unclaimed(snapshot: SlotSnapshot) -> str:
 def _describe_boot(snapshot: SlotSnapshot) -> str:
     if snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP):
         return "Its startup Job has not finished yet."
+    if not snapshot.is_running and (report := unanswered_wake(snapshot.slot, snapshot.owning_claim)):
+        return sentence(report)
     is_missing = snapshot.node_name and snapshot.node is None
     return "Its node has not joined the cluster yet." if is_missing else sentence(snapshot.unusable_reason or "")
 
@@ -335,8 +339,8 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     is_booting = status is DisplayStatus.BOOTING or (
         status is DisplayStatus.PENDING and snapshot.power is PowerState.OFF
     )
-    if is_booting and claim is not None and claim.spec.deadline_at:
-        yield Deadline(claim.spec.deadline_at, "The claim fails if the machine is not ready by then.")
+    if is_booting and claim is not None and (deadline := fails_at(snapshot, claim, settings)):
+        yield Deadline(deadline, "The claim fails if the machine is not ready by then.")
     if claim is not None and (extended_until := cordon_extension_end(claim, snapshot.node, snapshot.now)):
         yield Deadline(extended_until, "The claim expires even if the node is still cordoned.")
     elif claim is not None and claim.wants_machine and claim.spec.expires_at and not snapshot.unsupported_spec:
@@ -395,7 +399,8 @@ def _claim_actions(
         release = f"Release the claim, which powers off the machine{power_off_caveat(slot)}, unless it is needed"
         yield commands.suggest(release, "unclaim", slot.name)
         if stored_need(claim) or source_of(claim) is SCHEDULE:
-            risk = ", which can lose data" if effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE else ""
+            forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
+            risk = ", which can lose data" if forces else ", which interrupts its pods"
             risk = ", as soon as no pod mounts its share" if slot.spec.probe else risk
             yield commands.suggest(f"Power it off although it is needed{risk}", "keep-off", slot.name)
     elif ShedClaim.read(slot):

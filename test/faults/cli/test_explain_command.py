@@ -11,12 +11,13 @@ from typer.testing import CliRunner
 from homelab_api import names
 from homelab_api.conditions import find_condition
 from homelab_api.core import CoreNode
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as explain_command
+from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.util.time_zones import format_local
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
@@ -109,7 +110,7 @@ def test_release_soon_after_a_shutdown_shows_when_the_next_one_starts(cluster, e
     *_, kept_on, draining, _, _ = cluster.slot().status.display_status_history
     assert (kept_on.to, draining.to) == ("KeptOn", "Draining")
     for text in texts:
-        assert f"shutdown starts at {format_time(draining.at)}, because the previous one" in text
+        assert f"shutdown starts at {format_local(draining.at)}, because the previous one" in for_terminal(text)
 
 
 @pytest.mark.exhaustive

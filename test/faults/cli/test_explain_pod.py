@@ -99,11 +99,11 @@ def test_pod_that_bypasses_the_scheduler_gets_advice(cluster, cli):
     assert "A pod with spec.nodeName wakes no machine. Use a node selector" in cli("explain", "pod/app")
 
 
-def test_frozen_pool_is_explained_and_the_pod_is_counted(cluster, cli):
+def test_frozen_pool_is_explained_and_the_pod_is_named(cluster, cli):
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
     create_pod(cluster)
     assert "m is in a frozen pool. Run `homelab-autoscaler unfreeze POOL`." in cli("explain", "pod/app")
-    assert "Pending pods that no machine can take: 1" in cli("status")
+    assert "No machine can take pending pod media/app." in cli("status")
 
 
 @pytest.mark.slow

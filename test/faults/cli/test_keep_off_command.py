@@ -19,10 +19,11 @@ def _machine(cluster):
     cluster.run(1)
 
 
+@pytest.mark.usefixtures("berlin_time_zone")
 def test_keep_off_is_shown_until_it_is_undone(cluster, cli):
     assert "m is kept off until" in cli("keep-off", "--pool", "pool", "--for", "2h")
     record = KeepOff.read(cluster.slot())
-    shown = f"kept off by {record.by} until 2026-03-04T11:00"
+    shown = f"kept off by {record.by} until Wed 04 Mar 12:00 CET"
     assert shown in cli("status", "-o", "wide")
     explanation = cli("explain", "m")
     assert all(text in explanation for text in (shown, "The keep-off ends", "keep-off m --undo"))

@@ -4,6 +4,7 @@ import json
 from datetime import timedelta
 
 import pytest
+from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
 from homelab_api.core import CoreNode, Pod
@@ -13,7 +14,7 @@ from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.usefixtures("berlin_time_zone")]
 
 
 @pytest.fixture(autouse=True)
@@ -43,9 +44,47 @@ def test_pod_that_keeps_a_machine_on_is_named_and_then_the_release(cluster, cli)
     assert "Pod lab/bare has no controller. Fix: delete it" in finding.message
     cluster.client.delete(Pod, "bare", "lab", grace_period=0)
     cluster.run(10)
-    assert "idle, released 2026-03-04T09:05:" in cli("status", "-o", "wide")
+    assert "idle, released Wed 04 Mar 10:05 CET" in cli("status", "-o", "wide")
     assert "If it is still idle, it is drained and powered off." in cli("explain", "m")
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["idle"]["releaseAt"].startswith("2026-03-04T09:05")
+
+
+@pytest.mark.parametrize("policy", ["Never", "Always"])
+def test_pod_that_woke_the_machine_is_named_once_and_gets_no_fix(cluster, cli, policy):
+    cluster.apply_group(wakeOnDemand={})
+    cluster.add_machine("nas", slot={"nodeCapacity": CAPACITY}, boot_seconds=5)
+    create_pending_pod(cluster.client, "backup", restartPolicy=policy, volumes=[{"name": "tmp", "emptyDir": {}}])
+    cluster.run(20)
+    for output in (cli("status", "nas"), cli("explain", "nas")):
+        assert output.count("lab/backup") == 1
+        assert "hat pod has data in the emptyDir" in output
+        assert "Fix" not in output
+    assert "The machine stays on while the pod runs." in output
+
+
+def test_status_names_an_unplaceable_pod_once_for_all_pools(cluster, cli):
+    for pool in ("pool", "second"):
+        cluster.apply_group(pool, wakeOnDemand={})
+    create_pending_pod(cluster.client, "huge", cpu="999")
+    cluster.run(5)
+    expected = "No machine can take pending pod lab/huge. To see why, run `homelab-autoscaler explain pod/lab/huge`."
+    assert cli("status").count(expected) == 1
+    assert " NotInCluster " in cli("status")
+    create_pending_pod(cluster.client, "vast", cpu="999")
+    cluster.run(5)
+    assert "pending pod lab/huge and 1 more." in cli("status")
+
+
+def test_times_are_local_for_people_and_utc_for_scripts(cluster, cli):
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(hours=1))
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
+    cluster.run(2)
+    for output in (cli("status"), cli("explain", "m", "-v")):
+        assert "Wed 04 Mar 11:00 CET" in output
+        assert "Wed 04 Mar 13:00 CET" in output
+        assert "2026-" not in output
+    assert "until 2026-03-04T10:00:" in cli("status", "-o", "json")
+    assert "CET" not in cli("explain", "m", "-o", "json")
 
 
 def test_expiry_names_the_pod_that_takes_the_machine_over(cluster, cli):
@@ -106,9 +145,9 @@ def test_maintenance_wake_is_shown_before_during_and_after_its_end(cluster, cli)
     cluster.add_machine("second", boot_seconds=5)
     cluster.apply_group(maintenance={"afterOff": "5m", "duration": "5m"})
     cluster.run(5)
-    assert "next maintenance wake 2026-03-04T09:05:" in cli("status", "-o", "wide")
+    assert "next maintenance wake Wed 04 Mar 10:05 CET" in cli("status", "-o", "wide")
     cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready", step=10)
-    assert "requested by a maintenance wake until 2026-03-04T09:10:" in cli("status")
+    assert "requested by a maintenance wake until Wed 04 Mar 10:10 CET" in cli("status")
     assert "A maintenance wake is due, but waits because machine m is not off yet" in cli("explain", "second")
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
     cluster.run(330)

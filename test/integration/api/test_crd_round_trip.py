@@ -192,7 +192,12 @@ FULL_OBJECTS = [
             maintenance={"afterOff": "7d", "windows": [{"days": ["sat"], "from": "22:30", "to": "06:00"}]},
         ),
         status=GroupStatus(
-            wake_on_demand={"namespaces": ["default"], "priorityCutoff": -10, "unservedPods": 1},
+            wake_on_demand={
+                "namespaces": ["default"],
+                "priorityCutoff": -10,
+                "unservedPods": 1,
+                "firstUnservedPod": "default/web",
+            },
             ups={
                 "state": "OnBattery",
                 "since": TIMESTAMP,

@@ -1,6 +1,5 @@
 """Tests for parsing the end time of a claim or a freeze."""
 
-import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -9,15 +8,7 @@ from homelab_autoscaler.actions.errors import InvalidInputError
 from homelab_autoscaler.actions.times import parse_future_time
 
 WEEK = timedelta(days=7)
-
-
-@pytest.fixture(autouse=True)
-def berlin_time_zone(monkeypatch):
-    monkeypatch.setenv("TZ", "Europe/Berlin")
-    time.tzset()
-    yield
-    monkeypatch.undo()
-    time.tzset()
+pytestmark = pytest.mark.usefixtures("berlin_time_zone")
 
 
 @pytest.mark.parametrize(

@@ -317,6 +317,22 @@ KEPT = {
 }
 
 
+@pytest.mark.parametrize(
+    "objects",
+    [
+        [pod(owner="Job")],
+        [pod(owner="Job", volumes=SCRATCH + DEVICE)],
+        [annotated(SAFE, "false", owner="Job")],
+        [pod(owner="Job"), pdb(0)],
+        [pod(owner="", restartPolicy="Never")],
+    ],
+)
+def test_pod_that_ends_by_itself_gets_no_fix(objects):
+    message = plan(*objects)["m"].condition.message
+    assert "Pod lab/web" in message
+    assert "Fix" not in message
+
+
 @pytest.mark.parametrize("objects", RELEASED.values(), ids=RELEASED)
 def test_machine_is_released(objects):
     candidate = plan(*objects)["m"]

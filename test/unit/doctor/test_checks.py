@@ -348,3 +348,25 @@ def test_each_problem_gives_one_finding(healthy, case):
     assert finding.status is status
     assert expected_text in f"{finding.message} {finding.fix}"
     assert bool(finding.fix) == (status is not SKIP)
+
+
+@pytest.mark.parametrize(
+    ("host", "is_on", "probe", "expected"),
+    [
+        ("10.0.0.31", True, ProbeOutcome.FAILED, "connects to 10.0.0.31, but node w1 has the address 10.0.0.77."),
+        ("10.0.0.31", False, ProbeOutcome.SKIPPED, "connects to 10.0.0.31, but node w1 last had the address 10.0.0.77"),
+        ("10.0.0.31", True, ProbeOutcome.PASSED, ""),
+        ("10.0.0.77", True, ProbeOutcome.FAILED, ""),
+        ("w1.lan", True, ProbeOutcome.FAILED, ""),
+    ],
+)
+def test_ssh_host_is_compared_with_the_addresses_of_the_node(healthy, host, is_on, probe, expected):
+    shutdown = {"ssh": {"host": host, "secretName": "ssh", "hostKey": f"ssh-ed25519 {'A' * 68}"}}
+    body = slot("one", "w1", shutdownPodSpec=None, power={"shutdown": shutdown}).to_json()
+    body["metadata"]["annotations"] = {names.ANNOTATION_LAST_ADDRESS: "10.0.0.77"}
+    machine, running = Node.from_json(body), node("w1").to_json()
+    running["status"]["addresses"] = [{"type": "InternalIP", "address": "10.0.0.77"}]
+    nodes = (CoreNode.from_json(running),) if is_on else ()
+    state = replace(healthy, slots=(machine,), nodes=nodes, probes=((machine, ProbeResult(probe, "probed")),))
+    messages = [finding.message for finding in run_checks(state) if "connects to" in finding.message]
+    assert [expected in message for message in messages] == ([True] if expected else [])

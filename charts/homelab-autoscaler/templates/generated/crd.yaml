@@ -884,6 +884,10 @@ spec:
                 wakeOnDemand:
                   description: 'State of wake on demand, if `spec.wakeOnDemand` is set.'
                   properties:
+                    firstUnservedPod:
+                      description: 'The first of those pods in alphabetical order, as `NAMESPACE/NAME`.'
+                      maxLength: 317
+                      type: string
                     namespaces:
                       description: 'The namespaces whose pods may wake machines. Absent if all may.'
                       items:

@@ -451,7 +451,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "sum by (state) (max by (group, slot, state) (homelab_autoscaler_slot_power_state{job=~\"$job\",group=~\"$group\"}))",
+              "expr": "label_replace(sum by (state) (max by (group, slot, state) (homelab_autoscaler_slot_power_state{job=~\"$job\",group=~\"$group\"})), \"state\", \"NotInCluster\", \"state\", \"NoNode\")",
               "legendFormat": "{{ "{{" }}state}}",
               "instant": false,
               "range": true

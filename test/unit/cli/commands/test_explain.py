@@ -9,17 +9,19 @@ from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.text import CommandBuilder
 
+pytestmark = pytest.mark.usefixtures("berlin_time_zone")
+
 
 def deadline_lines(snapshot, settings):
     text = format_explanation(explain_slot(snapshot, settings, CommandBuilder()), snapshot.now)
-    return [line.strip() for line in text.splitlines() if line.startswith("  At ")]
+    return [line.strip() for line in text.splitlines() if " CET (" in line]
 
 
 @pytest.mark.parametrize(
     ("own", "expected"),
     [
-        ({}, ["At 09:43:05 UTC (in 4m50s): {}drain.timeout of the pool, 5m0s)."]),
-        ({"drainTimeout": "2m"}, ["At 09:40:05 UTC (in 1m50s): {}drainTimeout of the claim, 2m0s)."]),
+        ({}, ["Wed 04 Mar 10:43 CET (in 4m50s): {}drain.timeout of the pool, 5m0s)."]),
+        ({"drainTimeout": "2m"}, ["Wed 04 Mar 10:40 CET (in 1m50s): {}drainTimeout of the claim, 2m0s)."]),
         ({"drainTimeout": "0s"}, []),
     ],
 )
@@ -41,7 +43,7 @@ def test_explain_shows_no_drain_deadline_before_drain_starts(make, settings):
 def test_explain_shows_claim_expiry(make, settings):
     claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": format_time(make.at(5400))})
     (line,) = deadline_lines(make.snapshot(claim, node=make.node()), settings)
-    assert line.endswith("UTC (in 1h30m): The claim expires, and the machine is drained and powered off.")
+    assert line.endswith("CET (in 1h30m): The claim expires, and the machine is drained and powered off.")
 
 
 def test_explain_outside_schedule_window_shows_next_opening_and_override(make, settings):
@@ -62,7 +64,7 @@ def test_explain_shows_cooldown_only_after_last_attempt_failed(make, settings, t
     last = {"name": "a", "uid": "a", "phase": "failed", "attempt": settings.max_attempts - tries_left}
     slot = make.slot(status={"lastClaim": last | {"lastFailureAt": format_time(make.at(-60))}})
     cooldown = [
-        "At 10:07:15 UTC (in 29m): The backoff after its failed boots ends, and it is offered for claims again."
+        "Wed 04 Mar 11:07 CET (in 29m): The backoff after its failed boots ends, and it is offered for claims again."
     ]
     assert deadline_lines(make.snapshot(slot=slot), settings) == ([] if tries_left else cooldown)
 
@@ -70,4 +72,4 @@ def test_explain_shows_cooldown_only_after_last_attempt_failed(make, settings, t
 def test_explain_includes_date_for_deadline_on_another_day(make, settings):
     claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": "2099-01-01T00:00:00Z"})
     (line,) = deadline_lines(make.snapshot(claim, node=make.node()), settings)
-    assert line.startswith("At 2099-01-01 00:00:00 UTC (in ")
+    assert line.startswith("Thu 01 Jan 01:00 CET (in ")
