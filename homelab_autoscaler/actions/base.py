@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.util.time_zones import format_in_zone, format_local
+from homelab_autoscaler.util.local_time import format_local
+from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
     from datetime import datetime, tzinfo

@@ -9,7 +9,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Final
 
-from homelab_autoscaler.util.time_zones import TIMESTAMP_OR_CODE, format_local
+from homelab_autoscaler.util.local_time import TIMESTAMP_OR_CODE, format_local
 
 PROGRAM: Final = "homelab-autoscaler"
 COMPLETE_VARIABLE: Final = "_HOMELAB_AUTOSCALER_COMPLETE"

@@ -7,7 +7,6 @@ Time zone rules change several times a year. With bundled data, managers of the 
 from __future__ import annotations
 
 import math
-import re
 from datetime import UTC, datetime, timedelta, tzinfo
 from functools import cache
 from importlib import resources
@@ -92,16 +91,3 @@ def to_utc_second(timestamp: datetime) -> datetime:
 def format_in_zone(when: datetime, zone: tzinfo = UTC) -> str:
     """Format a time for a message, like `2026-12-24T18:00:00+01:00`. The web UI converts such RFC 3339 timestamps."""
     return when.astimezone(zone).isoformat(timespec="seconds").replace("+00:00", "Z")
-
-
-def format_local(when: datetime) -> str:
-    """Format a time in this computer's time zone, like `Wed 04 Mar 18:00 CET`."""
-    return f"{when.astimezone():%a %d %b %H:%M %Z}"
-
-
-TIMESTAMP_OR_CODE: Final = re.compile(
-    r"`(?P<code>[^`]+)`"
-    # A timestamp in quotes or after an equals sign is a value that the user may need to copy.
-    r'|(?<![\w"=])(?P<timestamp>\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d))'
-)
-"""Matches the parts of a message that are RFC 3339 times or text in backticks."""

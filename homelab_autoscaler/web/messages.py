@@ -15,7 +15,7 @@ from markupsafe import Markup, escape
 
 from homelab_api.meta import format_time
 from homelab_autoscaler.slot.freeze import UNFREEZE_HINT
-from homelab_autoscaler.util.time_zones import TIMESTAMP_OR_CODE
+from homelab_autoscaler.util.local_time import TIMESTAMP_OR_CODE
 
 _UNFREEZE_SENTENCE: Final = re.compile(rf"\. {re.escape(UNFREEZE_HINT)} `[^`]+`")
 

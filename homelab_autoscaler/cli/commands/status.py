@@ -37,8 +37,8 @@ from homelab_autoscaler.cli.output.status_table import (
 )
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze
+from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.util.sorting import natural_key
-from homelab_autoscaler.util.time_zones import format_local
 from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.demand import describe_unserved_pods, wake_on_demand_report
 from homelab_autoscaler.views.snapshot import (

@@ -16,8 +16,8 @@ from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.util.sorting import natural_key
-from homelab_autoscaler.util.time_zones import format_local
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.slot_summary import SlotSummary, summarize_slots
 

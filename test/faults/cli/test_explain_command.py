@@ -17,7 +17,7 @@ from homelab_autoscaler.cli.commands import explain as explain_command
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.util.time_zones import format_local
+from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
