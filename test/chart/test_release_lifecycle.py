@@ -145,7 +145,8 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         assert before <= object_uids(world)
         with pytest.raises(helm.HelmError, match="has no deployed releases"):
             releases.upgrade(CHART, MANAGER, values, **WAIT)
-        world.shell(re.search(r"helm rollback .*", log_text)[0])
+        revision = re.search(rf"helm rollback {MANAGER} (\d+) -n {OPERATOR_NAMESPACE}\n", log_text)[1]
+        releases.rollback(MANAGER, version=int(revision), **WAIT)
         assert container(world).image.endswith(":0.0.1")
         releases.upgrade(CHART, MANAGER, values, **WAIT)
         assert not container(world).image.endswith(":0.0.1")
