@@ -1,4 +1,4 @@
-"""Checks the household's rules, which docs/contributing/testing.md lists.
+"""Checks the household's rules for nodes. See docs/contributing/testing.md.
 
 The inputs are the ground truth, the workloads' pods, and the parts of the Node that the scheduler reads. This module
 must not import the operator, or read its claims, slots, Jobs or annotations.
