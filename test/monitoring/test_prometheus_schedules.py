@@ -127,7 +127,7 @@ def test_documented_queries_are_valid(server):
         body for text in code_blocks("integrations/schedule-providers.md", "yaml") for body in yaml.safe_load_all(text)
     ]
     specs = [spec for body in documents if "query" in (spec := body.get("spec", body))]
-    assert len(specs) == 4
+    assert len(specs) == 2
     for spec in specs:
         result = server.read(PrometheusSpotScheduleSpec.model_validate(spec))
         assert isinstance(result, float) or "returned no data" in result.message
