@@ -5,6 +5,7 @@ The claim and slot controllers act on that status. See docs/design/ups.md.
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import merge_conditions, without_conditions
@@ -64,6 +65,8 @@ class UpsReconciler:
         if updated.status == group.status:  # After a write, the guards wait until the cache shows it.
             deps.operator.checked_ups.add((group.namespace, group.name))
         due_at = sheds_at(group.spec.ups, status) or resumes_at(group.spec.ups, status)
+        if due_at and due_at.microsecond:  # `next_status` counts in whole seconds.
+            due_at = due_at.replace(microsecond=0) + timedelta(seconds=1)
         delay = deps.settings.idle_resync
         return Result(requeue_after=min(delay, (due_at - now).total_seconds()) if due_at and due_at > now else delay)
 

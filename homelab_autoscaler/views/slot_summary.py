@@ -279,6 +279,8 @@ def _describe_request(machine: MachineObjects) -> str:
     if source_of(claim) is ADOPTION:
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         request = "powered on after a power test" if is_restored else "was already running"
+        if not is_restored and claim.status.job_name:
+            request = "powered on again"  # For example after a power cut.
     expires_at = claim.spec.expires_at
     return f"{request} until {format_in_zone(expires_at)}" if expires_at else request
 

@@ -20,6 +20,8 @@ from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import resume_annotation
+from homelab_autoscaler.views.slot_summary import summarize_slots
+from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 pytestmark = pytest.mark.faults
 
@@ -415,3 +417,18 @@ def test_steady_ups_and_restart_cause_no_writes(cluster):
     cluster.restart()
     cluster.run(5)
     assert group(cluster).metadata.resource_version == version
+
+
+def test_delay_with_a_fraction_of_a_second_ends_on_time(cluster):
+    cluster.apply_group(ups={"shedAfter": "2500ms"})
+    report(cluster, BATTERY, seconds=5)
+    assert group(cluster).status.ups.state == "Shedding"
+
+
+@pytest.mark.exhaustive
+def test_status_does_not_report_a_restored_machine_as_already_running(cluster):
+    boot(cluster, Call.ADOPT)
+    shed(cluster)
+    report(cluster, MAINS)
+    wait_until_ready(cluster)
+    assert "powered on again" in str(summarize_slots(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock)))
