@@ -49,11 +49,6 @@ class Change(Generic[T]):
         installation.as_kubectl.patch(type(current), current.name, current.namespace, MergePatch(self.patch))
 
 
-def spec_of(obj: Group | Node) -> JsonObject:
-    """Return the fields of the object's spec that do not have their default."""
-    return obj.spec.model_dump(mode="json", by_alias=True, exclude_defaults=True)
-
-
 def describe_differences(before: JsonObject, after: JsonObject, prefix: str = "") -> Iterator[str]:
     """Yield `  PATH: OLD -> NEW` for each field that differs."""
     for key in before | after:
@@ -67,7 +62,7 @@ def describe_differences(before: JsonObject, after: JsonObject, prefix: str = ""
 def _settings(obj: Group | Node, patch: JsonObject) -> JsonObject:
     keys = patch.get("metadata", {}).get("annotations", {}).keys() - {LAST_APPLIED}
     annotations = {key: value for key, value in obj.metadata.annotations.items() if key in keys}
-    return {"metadata": {"labels": obj.metadata.labels, "annotations": annotations}, "spec": spec_of(obj)}
+    return {"metadata": {"labels": obj.metadata.labels, "annotations": annotations}, "spec": obj.spec.to_json()}
 
 
 def _format(value: object) -> str:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.init.changes import Change, spec_of
+from homelab_autoscaler.cli.init.changes import Change
 from homelab_autoscaler.cli.init.machine import index_slots
 from homelab_autoscaler.cli.init.ownership import last_applied, patch_from_file
 from homelab_autoscaler.cli.init.pool_file import PoolFile
@@ -175,7 +175,8 @@ class Definitions:
 
 def _manifest_of(slot: Node) -> JsonObject:
     """Return a manifest for a slot in the cluster, without the labels and annotations that programs have added."""
-    body, applied = slot_with_spec(slot.name, slot.group, slot.namespace, spec_of(slot)), last_applied(slot)
+    spec = slot.spec.model_dump(mode="json", by_alias=True, exclude_defaults=True)
+    body, applied = slot_with_spec(slot.name, slot.group, slot.namespace, spec), last_applied(slot)
     for section, current in (("labels", slot.metadata.labels), ("annotations", slot.metadata.annotations)):
         keys = {*applied.get("metadata", {}).get(section, ()), names.LABEL_SHORT_GROUP}
         if own := {key: value for key, value in current.items() if key in keys}:

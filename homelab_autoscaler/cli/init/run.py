@@ -28,7 +28,7 @@ from homelab_autoscaler.cli.init.autoscaling import (
     describe_power_off,
     wake_for,
 )
-from homelab_autoscaler.cli.init.changes import describe_differences, spec_of
+from homelab_autoscaler.cli.init.changes import describe_differences
 from homelab_autoscaler.cli.init.definitions import Definitions
 from homelab_autoscaler.cli.init.discovery import POLL_INTERVAL, lookup_slot
 from homelab_autoscaler.cli.init.machine import Machine, driver_steps_of, machine_name
@@ -119,9 +119,8 @@ class Init:
         hosts = find_hosts(self._session, to_prepare)
         self._session.flags.check_all_used()
 
-        terminal.print()
-        for line in definitions.save({slot.group for slot in slots}):
-            terminal.print(line)
+        if saved := definitions.save({slot.group for slot in slots}):
+            terminal.print("\n".join(["", *saved]))
         secrets_exist = self._save_secrets()
         set_up_hosts(terminal, hosts)
         terminal.print()
@@ -373,7 +372,7 @@ class Init:
                 f"{slot.name} moves from pool {previous} to {slot.group}, without a power cycle. Pods that select the "
                 "old pool no longer wake it."
             )
-            if differences := [*describe_differences(spec_of(old) if old else {}, spec_of(groups[slot.group]))]:
+            if old and (differences := [*describe_differences(old.spec.to_json(), groups[slot.group].spec.to_json())]):
                 lines += ["The pools differ in:", *differences]
             if not (groups[slot.group].spec.wake_on_demand or installation.has_autoscaler):
                 lines.append(
