@@ -50,7 +50,8 @@ def test_machine_that_stays_off_is_reported_after_two_minutes_and_fails_when_ann
     assert NO_ANSWER not in run_cli(cluster, "status")
 
 
-def test_power_test_names_the_causes_before_it_fails(cluster, card):
+def test_power_test_names_the_causes_before_it_fails(cluster, card, monkeypatch):
+    monkeypatch.setattr("signal.signal", lambda *_: None)  # Keep the signal handlers of pytest.
     card.drops_packets = True
     add_machine(cluster)
     output = run_cli(cluster, "power test m --yes")
