@@ -139,7 +139,7 @@ def test_live_update_keeps_the_open_menu_and_the_focus_and_a_stale_button_is_rej
     homelab.slot(f"a-{machine}", pool=machine)
     expect(row(page, f"a-{machine}")).to_be_visible()
     expect(page.get_by_role("heading", name=f"a-{machine}")).to_be_visible()
-    assert len(claims(homelab, machine)) == 1
+    (claim,) = claims(homelab, machine)
     expect(menu).to_contain_text("must boot")
     expect(menu.get_by_role("button", name="1h")).to_be_focused()
     expect(menu).not_to_contain_text("Power off (release)…")
