@@ -35,6 +35,7 @@ from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failu
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.maintenance.conditions import invalid_spec_conditions
 from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.phase.history import has_booted_after
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
@@ -306,9 +307,9 @@ def _has_broken_power_control(slot: Node) -> bool:
     for entry in SlotCondition.abnormal(slot.status.conditions):
         if entry.type in {SlotCondition.REQUEST_DENIED, SlotCondition.EXHAUSTED} or entry.reason in _STARTUP_PROBLEMS:
             return True
-    probe, booted_at = ProbeRecord.read(slot), slot.status.last_startup_time
-    has_booted_since = booted_at and probe.started_at and booted_at > probe.started_at
-    return probe.outcome is ProbeOutcome.FAILED and not has_booted_since
+    probe = ProbeRecord.read(slot)
+    is_outdated = probe.started_at is not None and has_booted_after(slot.status, probe.started_at)
+    return probe.outcome is ProbeOutcome.FAILED and not is_outdated
 
 
 def _has_failed_shutdown(slot: Node) -> bool:

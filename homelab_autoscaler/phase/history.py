@@ -176,6 +176,11 @@ def last_running_at(status: SlotStatus) -> datetime | None:
     return status.last_startup_time if shutdown_at < last.finished_at + _FAILED_BOOT_SHUTDOWN_TIME else shutdown_at
 
 
+def has_booted_after(status: SlotStatus, at: datetime) -> bool:
+    """Return whether the machine's last startup was later than this time."""
+    return status.last_startup_time is not None and status.last_startup_time > at
+
+
 def has_booted_often(status: SlotStatus, times: int, window: timedelta) -> bool:
     """Return whether the machine's last boots, `times` in number, lie within `window` of each other."""
     boots = status.recent_activations[-times:]
