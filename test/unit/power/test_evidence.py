@@ -79,6 +79,12 @@ def reachable_machine_is_safe_with_any_meter(draw):
     assert_keeps_data(job, machine, draw(ANY_METER), draw(FAILED_ATTEMPTS), verified=True)
 
 
+def shutdown_that_outlasts_its_step_is_safe(draw):
+    """A rare case of the previous property, which a random search often misses."""
+    machine, meter = Machine(network_stops=250, halts=285), draw(meters("stuck", since=(3, 25, 70, 130)))
+    assert_keeps_data((PowerAction.OFF, SSH, METERED), machine, meter, draw(FAILED_ATTEMPTS), verified=True)
+
+
 def permission_does_not_override_a_refused_or_timely_shutdown(draw):
     first, machine = draw(
         st.tuples(st.just(SSH), st.just(IGNORES) | SHUTS_DOWN) | st.tuples(one_of(SSH, OTHER_HOST), REFUSES)
@@ -110,6 +116,7 @@ PROPERTIES = [
     meter_that_never_read_high_is_safe,
     meter_that_breaks_between_jobs_is_safe,
     reachable_machine_is_safe_with_any_meter,
+    shutdown_that_outlasts_its_step_is_safe,
     permission_does_not_override_a_refused_or_timely_shutdown,
     healthy_machine_is_powered_off,
     healthy_machine_is_powered_on,
@@ -156,7 +163,7 @@ WEAKENED_RULES = {
     ),
     "no verification": (MeterHistory, "__init__", _trust_every_meter, meter_that_never_read_high_is_safe),
     "contradictions are ignored": (Evidence, "_check_meters", _do_nothing, meter_that_breaks_between_jobs_is_safe),
-    "steps have no veto": (Evidence, "_require_no_objection", _do_nothing, reachable_machine_is_safe_with_any_meter),
+    "steps have no veto": (Evidence, "_require_no_objection", _do_nothing, shutdown_that_outlasts_its_step_is_safe),
     "no connection attempt": (Evidence, "machine_answers", _do_nothing, reachable_machine_is_safe_with_any_meter),
     "no time to finish": (evidence, "SHUTDOWN_GRACE", 0, permission_does_not_override_a_refused_or_timely_shutdown),
 }
