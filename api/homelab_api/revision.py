@@ -20,6 +20,7 @@ FIELD_DIGESTS: Final = (
     "bf8756911539a98f",  # 11
     "dc42c0251d7acb80",  # 12
     "428ec6f68550d223",  # 13
+    "bf61977eeda177fd",  # 14
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)
