@@ -49,7 +49,7 @@ def local_registry(address: str, folder: Path) -> Iterator[str]:
 def published_release(engine: str, address: str, node_shells: list[list[str]]) -> Iterator[dict[str, str]]:
     """Run `make publish` with a new registry, and let the nodes pull from it.
 
-    Yield the E2E_ variables that install the published chart, and the variables with which `make install` uses the same registry.
+    Yield the E2E_ variables that install the published chart, and the variables for `make install`.
     Each of `node_shells` is a command that runs the script from its standard input on one node.
     """
     with tempfile.TemporaryDirectory() as folder, local_registry(address, Path(folder)) as host:
