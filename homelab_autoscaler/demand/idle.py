@@ -440,7 +440,8 @@ def _earlier_releases(view: ClusterView, candidate: Candidate, now: datetime) ->
         slot = view.slot_of(other)
         if candidate.slot.spec.probe or (slot and slot.spec.probe):
             continue  # A standalone machine has no drain.
-        is_same_pool = slot in view.slots_of(candidate.group)
+        pool = slot.group if slot else other.spec.request.group
+        is_same_pool = (other.namespace, pool) == (candidate.group.namespace, candidate.group.name)
         must_wait = candidate.evicted or (is_same_pool and not other.status.shutdown_job_name)
         if must_wait and not is_far_ahead(released_at, now) and now < released_at + _EARLIER_RELEASE_TIMEOUT:
             yield "another machine is released first", released_at + _EARLIER_RELEASE_TIMEOUT

@@ -8,7 +8,7 @@ import sys
 import pytest
 from demo_helpers import ROOT, demo_with_keep, power_commands, run_demo, run_in_demo
 
-from homelab_simulation.demo.use_cases import USE_CASES
+from homelab_simulation.demo.scenarios.example import USE_CASES
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 

@@ -113,7 +113,7 @@ def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, 
     assert "Power off (release)…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
     assert "is claimed" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
     page = f"/dashboard/machines/homelab/{machine}"
-    assert f"requested by a user ({ALICE})" in alice.get(page).text
+    assert f"Requested by a user ({ALICE})" in alice.get(page).text
     assert "homelab-autoscaler unclaim" not in alice.get(page).text
     assert alice.submit(alice.menu("machine", page)["4h"]).headers["Location"].startswith(page)
     assert hours_until(claims(homelab, machine)[0]["spec"]["expiresAt"]) == 4

@@ -84,7 +84,7 @@ def demo(
     flags = {"schedule": schedule, "reclaim": reclaim, "ups": ups, "cluster-autoscaler": cluster_autoscaler}
     selected = [name for name, is_set in {"example": example is not None, **flags}.items() if is_set]
     _reject_conflicting_flags(selected, machines=machines, kills=kills)
-    if example is not None and example not in (known := import_simulation("demo.use_cases").USE_CASES):
+    if example is not None and example not in (known := import_simulation("demo.scenarios.example").USE_CASES):
         raise UsageError(f'--example: "{example}" is not a use case. Choose one of {", ".join(known)}')
     if metrics_address:
         check_free("--metrics-address", metrics_address)

@@ -261,6 +261,6 @@ def test_explain_shows_reclaim_reason_and_return_command(cluster, monkeypatch, c
     assert "web is Active" in explain_output()
     reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.scheduled_machine("web"), "a [/game]")
     cluster.run(30)
-    for expected in ("reclaimed manually at 2026", "a [/game]", "homelab-autoscaler return sm/web"):
+    for expected in ("reclaimed manually at", "a [/game]", "homelab-autoscaler return sm/web"):
         assert expected in explain_output()
     assert "Enable the schedule" not in explain_output()

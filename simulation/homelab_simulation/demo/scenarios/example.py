@@ -1,247 +1,236 @@
-"""Plays a use case from its files in `examples/`. Its steps are in `use_cases.py`."""
+"""The steps of each use case in docs/use-cases. Names, times and manifests come from the example's files."""
 
 from __future__ import annotations
 
-import json
+from functools import partial
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from rich.console import Group as Lines
-from rich.table import Table
-from rich.text import Text
-
 from homelab_api import names
-from homelab_api.core import Namespace, PersistentVolumeClaim, Secret
-from homelab_api.meta import ResourceInfo
-from homelab_api.v2alpha1 import SlotPhase
-from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
-from homelab_autoscaler.runtime.client.request import collection_path
-from homelab_simulation.demo import pool
-from homelab_simulation.demo.example_files import PROBE_HOST, ExampleFiles, shorten_timeouts, steps_of
-from homelab_simulation.demo.scenarios.base import TIMEOUT_MARGIN, Scenario
-from homelab_simulation.demo.summary import fetch, parse_ledger, power_commands_section, timeline
-from homelab_simulation.demo.use_cases import USE_CASES
+from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.v2alpha1 import NodeReclaim, SlotPhase
+from homelab_autoscaler.claim.attempts import creation_backoff
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.output.status_table import format_age
+from homelab_autoscaler.reclaim.agent.config import parse_config
+from homelab_autoscaler.reclaim.agent.procfs import Process
+from homelab_autoscaler.reclaim.config_map import render_config
+from homelab_autoscaler.runtime import MergePatch
+from homelab_simulation.demo.example_player import ExamplePlayer
+from homelab_simulation.demo.workstation import Deployment
 from homelab_simulation.machines.spec import Power
-from homelab_simulation.nut import SimulatedNutServer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from pathlib import Path
-
-    from rich.console import RenderableType
+    from collections.abc import Callable
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.views.snapshot import PoolSnapshot
-    from homelab_simulation.demo.processes import ChildProcesses
-    from homelab_simulation.demo.scenarios.base import SandboxEndpoints, ScenarioOptions, ScenarioResult
-    from homelab_simulation.demo.screen import Screen
 
-_EXTRA_SPEED_UP: Final = 3
-"""The long waits in the files are shortened this much more than the operator's own, so that a minute takes a second."""
-_STEP_SECONDS: Final = 600.0
-"""The time for a boot or a shutdown, before applying the time factor."""
-_CREATED_LATER: Final = ("Job", "Deployment")
-"""The use case creates these, because their pods wake machines."""
+_KEDA_COOLDOWN: Final = 300
+"""KEDA's default `cooldownPeriod`, in seconds."""
+_ORDER_MARGIN: Final = 2.0
+"""Power commands that are due within this many real seconds may arrive in any order."""
+_GAME: Final = Process(pid=1, comm=b"steam", cmdline=b"steam")
 
 
-class ExampleScenario(Scenario):
-    """Applies an example's files, and provides the actions from which its steps are written.
+class ExampleScenario(ExamplePlayer):
+    """Plays the use case that `--example` names."""
 
-    Attributes:
-        files: The example's files.
-        ups: The UPS that the pools read.
-        speed_up: The times in the files are divided by this.
-        client: The API client. Available while the steps run.
-    """
+    def play(self) -> None:
+        """Run its steps."""
+        USE_CASES[self._options.example](self)
 
-    client: Client
-    _bmc: str
 
-    def __init__(self, options: ScenarioOptions, directory: Path, children: ChildProcesses, screen: Screen) -> None:
-        self.files = ExampleFiles(options.example)
-        self.ups = SimulatedNutServer()
-        self.speed_up = options.time_factor * (1 if options.time_factor == 1 else _EXTRA_SPEED_UP)
-        self._replaced: dict[str, str] = {}
-        super().__init__(
-            options,
-            directory,
-            children,
-            screen,
-            machines=self.files.machines(),
-            manager_flags=("--grpc-address=", f"--allowed-probe={PROBE_HOST}", f"--ups-server={self.ups.address}"),
-            # The sandbox's own node has the address of PROBE_HOST, and a probe must not reach a node.
-            sandbox_flags=("--no-host-node",),
-            wake_on_lan=bool(self.files.value("wakeOnLan.enabled", default=True)),
+def _ollama(demo: ExamplePlayer, reason: str) -> None:
+    demo.replaces("KEDA", "the demo scales the Deployment as the ScaledObject describes. No request is sent")
+    deployment, scaler = demo.files.find("Deployment"), demo.files.find("ScaledObject")["spec"]
+    machine, cooldown = demo.files.slots[0].name, scaler.get("cooldownPeriod", _KEDA_COOLDOWN)
+    name, namespace = _key(deployment)
+    demo.step(f"A request arrives. KEDA holds it, and scales the Deployment {name} to 1")
+    demo.create(deployment | {"spec": deployment["spec"] | {"replicas": 1}})
+    demo.step(f"{reason}, so the operator powers on {machine}")
+    demo.wait_until_on(machine)
+    demo.wait("the pod did not run", lambda now: bool(_running_pods(now, namespace)))
+    demo.step("Ollama is ready, and KEDA forwards the request")
+    demo.pause(cooldown)
+    replicas = scaler.get("minReplicaCount", 0)
+    demo.step(f"No request arrives for {format_age(cooldown)}. KEDA scales the Deployment to {replicas}")
+    demo.client.patch(Deployment, name, namespace, MergePatch({"spec": {"replicas": replicas}}))
+    _power_off_when_idle(demo, machine)
+
+
+def _ci_runners(demo: ExamplePlayer) -> None:
+    demo.replaces("CI system", "the demo creates a pod from runner-values.yaml, and then applies job.yaml")
+    template = demo.files.value("template", {}, file="runner-values.yaml")
+    demo.step("A pipeline starts, and its runner's pod is pending")
+    demo.create({"apiVersion": "v1", "kind": "Pod", **template, "metadata": {"name": "runner"}}, "runner-values.yaml")
+    demo.wait("the runner did not start", lambda now: bool(_running_pods(now, "default")))
+    demo.step(f"The operator has powered on {_describe_running(demo)} for the runner")
+    demo.pause(60)
+    demo.client.delete(Pod, "runner", "default")
+    job = demo.files.find("Job")
+    demo.step(f"That pipeline ends, and {job['spec'].get('parallelism', 1)} builds start at once")
+    demo.create(job)
+    _wait_for_job(demo, job)
+    demo.step(f"The builds have finished. They needed {_describe_running(demo)}")
+    _power_off_when_idle(demo, *_running_machines(demo))
+
+
+def _backup(demo: ExamplePlayer, reason: str) -> None:
+    demo.replaces("Clock", "the demo starts the CronJob's Job immediately")
+    cron_job, machine = demo.files.find("CronJob"), demo.files.slots[0].name
+    job = cron_job | {"kind": "Job", "spec": cron_job["spec"]["jobTemplate"]["spec"]}
+    own_claims = {body["metadata"]["name"] for body in demo.files.find_all("PersistentVolumeClaim")}
+    for volume in job["spec"]["template"]["spec"].get("volumes", ()):
+        claim = volume.get("persistentVolumeClaim", {}).get("claimName")
+        if claim and claim not in own_claims:
+            demo.add_claim(claim, _key(job)[1])
+    demo.step(f'The CronJob {_key(job)[0]} is due ("{cron_job["spec"]["schedule"]}"), and creates a pod')
+    demo.create(job)
+    demo.step(f"{reason}, so the operator powers on {machine}")
+    demo.wait_until_on(machine)
+    demo.step("The backup runs")
+    _wait_for_job(demo, job)
+    demo.step("The backup has finished")
+    _power_off_when_idle(demo, machine)
+
+
+def _gaming_pc(demo: ExamplePlayer) -> None:
+    demo.replaces("Agent and Steam", "the demo compares steam with killIfCommands, and requests the reclaim")
+    demo.replaces("Home Assistant", "not started")
+    slot, job = demo.files.slots[0], demo.files.find("Job")
+    name, namespace = _key(job)
+    demo.step(f"The Job {name} needs the PC, so the operator powers on {slot.name}")
+    demo.create(job)
+    demo.wait_until_on(slot.name)
+    demo.wait("the Job's pod did not run", lambda now: bool(_running_pods(now, namespace)))
+
+    demo.step("The Job is running when you start Steam")
+    pattern = parse_config(render_config(slot.spec.kill_if_commands or ())).match(_GAME)
+    if not (pattern and demo.files.value("agent.enabled")):
+        raise CommandError(
+            "Steam did not reclaim the PC. List it in killIfCommands in pool.yaml, and set agent.enabled in values.yaml"
         )
+    request = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REASON: f"process-match: {pattern}"}
+    demo.client.patch(
+        CoreNode, slot.spec.kubernetes_node_name, None, MergePatch({"metadata": {"annotations": request}})
+    )
+    demo.wait(
+        "the PC was not reclaimed",
+        lambda now: now.slots[0].status.phase is SlotPhase.RECLAIMED and not _running_pods(now, namespace),
+    )
+    demo.step("The PC is yours. Its pod was deleted, and the PC stays on while you play")
+    demo.pause(180)
+    if demo.received("off"):
+        raise CommandError("the reclaimed PC was powered off")
 
-    def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
-        """Apply the files and play the use case."""
-        self.client, self._bmc = client, endpoints.bmc
-        with self.ups:
-            running = sum(m["initiallyOn"] and not m["behaviour"].get("join_refused") for m in self._machines)
-            self.wait("the nodes did not register", lambda now: len(now.nodes) >= running)
-            self.step(f"Applying {self.files.directory}")
-            self._apply_files()
-            self.wait(
-                "the machines were not reported as Off or Ready",
-                lambda now: all(slot.status.phase in {SlotPhase.OFF, SlotPhase.READY} for slot in now.slots),
-            )
-            USE_CASES[self._options.example](self)
-
-    def add_examples(self, client: Client) -> None:
-        """Keep the UPS reachable after this process has exited."""
-        del client
-        if any(group.spec.ups for group in self.files.pools):
-            self._children.start("UPS", [self.ups.address.partition(":")[2]], module="homelab_simulation.nut")
-
-    def report(self, outcome: ScenarioResult) -> RenderableType:
-        """Return the timeline, the power commands, and what was not real."""
-        drivers = dict.fromkeys(step.driver for slot in self.files.slots for step in steps_of(slot))
-        replaced = {
-            "Cluster": "Kubernetes and the machines are simulated. No container runs",
-            "Power": f"the operator's Jobs use a simulator instead of {', '.join(drivers) or 'your scripts'}",
-        }
-        if any(slot.spec.probe for slot in self.files.slots):
-            replaced["Probe"] = "it asks the simulator whether the machine is up"
-        if any(slot.spec.activity_check for slot in self.files.slots):
-            replaced["Activity check"] = "it always reports that the machine is idle"
-        if self.speed_up != 1:
-            replaced["Time"] = (
-                f"the pools' idle and UPS times are divided by {self.speed_up:g}, "
-                f"and boots, Jobs and the operator's own waits by {self._options.time_factor:g}"
-            )
-        if skipped := self.files.skipped_kinds():
-            replaced["Not applied"] = ", ".join(skipped)
-        table = Table.grid(padding=(0, 2))
-        table.add_column(no_wrap=True)
-        for subject, text in (replaced | self._replaced).items():
-            table.add_row(f"  {subject}", Text(text))
-        return Lines(
-            Text("Timeline per machine", "bold"),
-            timeline(outcome.snapshot.slots),
-            power_commands_section(outcome.endpoints),
-            Text.assemble(("What the demo replaced", "bold"), ("  (the operator is real)", "dim")),
-            table,
-            Text(f"\nNothing was sent to the addresses in {self.files.directory}."),
-            Text(f"To set this up, follow docs/use-cases/{self._options.example}.md"),
-        )
-
-    def commands(self, outcome: ScenarioResult) -> Sequence[str]:
-        """Return commands for trying the example's last machine."""
-        del outcome
-        machine = self.files.slots[-1].name
-        return (
-            "homelab-autoscaler status",
-            f"homelab-autoscaler claim {machine} --wait   # Keep the machine on",
-            f"homelab-autoscaler explain {machine}",
-            f"homelab-autoscaler unclaim {machine}",
-        )
-
-    def step(self, text: str) -> None:
-        """Display what happens next."""
-        self._screen.step(text)
-
-    def replaces(self, subject: str, text: str) -> None:
-        """Add a line to the list of what was not real."""
-        self._replaced[subject] = text
-
-    def create(self, body: JsonObject, file: str = "", *, dry_run: bool = False) -> None:
-        """Create an object of any kind. `file` is named in the error if the cluster rejects it."""
-        kind, metadata = body["kind"], body.get("metadata") or {}
-        group, _, version = body["apiVersion"].rpartition("/")
-        is_namespaced = kind not in {"Namespace", "PersistentVolume"}
-        resource = ResourceInfo(group, version, kind, f"{kind.lower()}s", namespaced=is_namespaced)
-        path = collection_path(resource, metadata.get("namespace", "default") if is_namespaced else None)
-        target = f"{path}?fieldValidation=Strict{'&dryRun=All' if dry_run else ''}"
-        reply = self.client.transport.request("POST", target, body=json.dumps(body).encode())
-        if reply.status != 201:
-            reason = json.loads(reply.body)["message"]
-            raise UsageError(f"{self.files.directory / file}: {kind} {metadata.get('name')} was rejected: {reason}")
-
-    def wait(self, failure: str, condition: Callable[[PoolSnapshot], bool], seconds: float = 0) -> None:
-        """Wait for a condition that takes about `seconds` of real time, or raise CommandError with `failure`."""
-        timeout = seconds + _STEP_SECONDS / self._options.time_factor + TIMEOUT_MARGIN
-        self._wait_for_snapshot(self.client, condition, failure, timeout)
-
-    def pause(self, seconds: float) -> None:
-        """Let time pass. `seconds` is a time from the files, which is shortened like them."""
-        self._display_for(self.client, seconds / self.speed_up)
-
-    def power(self) -> dict[str, Power]:
-        """Return the actual power state of each simulated machine."""
-        return {
-            entry["name"]: Power(entry["power"]) for entry in json.loads(fetch(f"{self._bmc}/machines"))["machines"]
-        }
-
-    def received(self, command: str) -> list[str]:
-        """Return the machines that have received the power command `on` or `off`, in order."""
-        return [entry.machine for entry in parse_ledger(fetch(f"{self._bmc}/ledger?command={command}"))]
-
-    def wait_until_on(self, *machines: str, after: float = 0) -> None:
-        """Wait until the machines have booted and are Ready. `after` is a time from the files that passes first."""
-        self._wait_for_machines(machines, Power.UP, SlotPhase.READY, after, "did not boot")
-
-    def wait_until_off(self, *machines: str, after: float = 0) -> None:
-        """Wait until the machines have no power and are Off. `after` is a time from the files that passes first."""
-        self._wait_for_machines(machines, Power.OFF, SlotPhase.OFF, after, "did not power off")
-
-    def _wait_for_machines(
-        self, machines: Sequence[str], power: Power, phase: SlotPhase, after: float, failure: str
-    ) -> None:
-        def is_reached(now: PoolSnapshot) -> bool:
-            actual = self.power()
-            return all(actual[s.name] is power and s.status.phase is phase for s in now.slots if s.name in machines)
-
-        self.wait(f"{' and '.join(machines)} {failure}", is_reached, after / self.speed_up)
-
-    def add_claim(self, name: str, namespace: str) -> None:
-        """Create a PersistentVolumeClaim that the example expects the user to have."""
-        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Ti"}}}
-        claim = {"metadata": {"name": name}, "spec": spec}
-        self._bind(claim)
-        self.client.create_json(PersistentVolumeClaim, claim, namespace)
-
-    def _apply_files(self) -> None:
-        for name in {name for slot in self.files.slots for step in steps_of(slot) for _, name in step.secrets()}:
-            self.client.create_json(Secret, pool.credentials() | {"metadata": {"name": name}}, pool.NAMESPACE)
-        if self.files.value("agent.enabled"):
-            self.client.create_json(Namespace, {"metadata": {"name": names.AGENT_NAMESPACE}}, None)
-            self.create(_agent_daemon_set())
-        for file, body in self.files.manifests():
-            match body["kind"]:
-                case "Group":
-                    shorten_timeouts(body, self.speed_up)
-                    self.files.redirect_ups(body, self.ups.address, self.ups.name)
-                case "Node":
-                    self.files.redirect_probe(body, self._bmc)
-                case "PersistentVolumeClaim":
-                    self._bind(body)
-            self.create(body, file, dry_run=body["kind"] in _CREATED_LATER)
-
-    def _bind(self, claim: JsonObject) -> None:
-        """Bind a PersistentVolumeClaim, as Kubernetes and a provisioner would."""
-        claim["metadata"]["annotations"] = {"pv.kubernetes.io/bind-completed": "yes"}
-        if not claim["spec"].get("volumeName"):
-            name = claim["spec"]["volumeName"] = claim["metadata"]["name"]
-            share = {"server": "storage.invalid", "path": "/"}
-            spec = {"capacity": {"storage": "1Ti"}, "accessModes": ["ReadWriteOnce"], "nfs": share}
-            self.create({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": spec})
-            self.replaces("Storage", f'the volume "{name}" is simulated')
+    demo.step(f"You quit Steam and run `homelab-autoscaler return {slot.name}`. The Job starts again")
+    demo.client.delete(NodeReclaim, slot.name, slot.namespace)
+    _wait_for_job(demo, job)
+    demo.step("The Job has finished")
+    _power_off_when_idle(demo, slot.name)
 
 
-def _agent_daemon_set() -> JsonObject:
-    pod = {
-        "nodeSelector": {names.LABEL_RECLAIM_AGENT: names.RECLAIM_AGENT_ENABLED},
-        "tolerations": [{"operator": "Exists"}],
-        "containers": [{"name": "agent", "image": "agent"}],
-    }
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "DaemonSet",
-        "metadata": {"name": "agent", "namespace": names.AGENT_NAMESPACE},
-        "spec": {
-            "selector": {"matchLabels": AGENT_LABELS},
-            "template": {"metadata": {"labels": AGENT_LABELS}, "spec": pod},
-        },
-    }
+def _power_cut(demo: ExamplePlayer) -> None:
+    demo.replaces("UPS", "a simulated NUT server")
+    by_pool = {group.name: group.spec.ups for group in demo.files.pools if group.spec.ups}
+    by_machine = {slot.name: by_pool[slot.group] for slot in demo.files.slots if slot.group in by_pool}
+    if not by_machine:
+        raise CommandError(f"no machine reacts to a power cut. Set spec.ups in {demo.files.directory}/pool.yaml")
+    demo.wait_until_on(*by_machine)
+    demo.step("The power fails while the machines are running. The UPS is on battery")
+    demo.ups.set("OB DISCHRG", 95)
+    delays = {machine: ups.shed_after.total_seconds() for machine, ups in by_machine.items()}
+    for machine in sorted(delays, key=delays.__getitem__):
+        demo.step(f"After {format_age(delays[machine])} on battery, the operator powers off {machine}")
+        demo.wait_until_off(machine, after=delays[machine])
+    _check_order(demo, "off", delays)
+    demo.step("The machines stay off while the power cut lasts")
+    demo.pause(creation_backoff(0).total_seconds() * demo.speed_up)  # No time factor shortens the wait between claims.
+    demo.step("The power is back, and the battery recharges")
+    demo.ups.set("OL", 100)
+    delays = {machine: ups.resume_after.total_seconds() for machine, ups in by_machine.items()}
+    for machine in sorted(delays, key=delays.__getitem__):
+        demo.step(f"After {format_age(delays[machine])} on mains power, the operator powers on {machine}")
+        demo.wait_until_on(machine, after=delays[machine])
+    _check_order(demo, "on", delays)
+    demo.step("All machines are running again")
+
+
+def _check_order(demo: ExamplePlayer, command: str, delays: dict[str, float]) -> None:
+    """Raise CommandError if a machine received the command before one with a shorter delay."""
+    machines = [machine for machine in demo.received(command) if machine in delays]
+    for first, second in pairwise(machines):
+        if (delays[first] - delays[second]) / demo.speed_up > _ORDER_MARGIN:
+            raise CommandError(f"{first} was powered {command} before {second}, although its delay is longer")
+
+
+def _hypervisor(demo: ExamplePlayer) -> None:
+    job, vm = demo.files.find("Job"), next((slot for slot in demo.files.slots if slot.spec.depends_on), None)
+    if vm is None:
+        raise CommandError(f"no slot names its host. Set spec.dependsOn in {demo.files.directory}/pool.yaml")
+    host = vm.spec.depends_on[0]
+    demo.step(f"The Job {_key(job)[0]} needs the virtual machine {vm.name}, whose host {host} is off")
+    demo.create(job)
+    demo.wait_until_on(host)
+    demo.step(f"The operator has powered on the host, and now starts {vm.name}")
+    demo.wait_until_on(vm.name)
+    _wait_for_job(demo, job)
+    demo.step("The Job has finished")
+    _power_off_when_idle(demo, vm.name)
+    demo.step("No virtual machine needs the host, so the operator powers it off too")
+    demo.wait_until_off(host, after=_idle_seconds(demo, host))
+    demo.step(f"{host} is off again")
+
+
+def _power_off_when_idle(demo: ExamplePlayer, *machines: str) -> None:
+    seconds, subject = max(_idle_seconds(demo, name) for name in machines), " and ".join(machines)
+    demo.step(f"After the idle timeout of {format_age(seconds)}, the operator powers off {subject}")
+    demo.wait_until_off(*machines, after=seconds)
+    demo.step(f"{subject} {'is' if len(machines) == 1 else 'are'} off again")
+
+
+def _idle_seconds(demo: ExamplePlayer, machine: str) -> float:
+    pool = next((slot.group for slot in demo.files.slots if slot.name == machine), None)
+    for group in demo.files.pools:
+        if group.name == pool and group.spec.wake_on_demand:
+            return group.spec.wake_on_demand.idle_timeout.total_seconds()
+    raise CommandError(f"{machine} never powers off. Set spec.wakeOnDemand of its pool in {demo.files.directory}")
+
+
+def _wait_for_job(demo: ExamplePlayer, job: JsonObject) -> None:
+    name, namespace = _key(job)
+    demo.wait(f"the Job {name} did not finish", lambda _: demo.client.get(Job, name, namespace).succeeded)
+
+
+def _running_machines(demo: ExamplePlayer) -> list[str]:
+    power = demo.power()
+    running = [slot.name for slot in demo.files.slots if power[slot.name] is not Power.OFF]
+    if not running:
+        raise CommandError(f"no machine of {demo.files.directory} is on. Check the pods' nodeSelector")
+    return running
+
+
+def _describe_running(demo: ExamplePlayer) -> str:
+    return f"{len(_running_machines(demo))} of {len(demo.files.slots)} machines"
+
+
+def _running_pods(now: PoolSnapshot, namespace: str) -> list[Pod]:
+    return [pod for pod in now.pods if pod.namespace == namespace and pod.status.phase == "Running"]
+
+
+def _key(body: JsonObject) -> tuple[str, str]:
+    return body["metadata"]["name"], body["metadata"].get("namespace", "default")
+
+
+USE_CASES: Final[dict[str, Callable[[ExamplePlayer], None]]] = {
+    "backup": partial(_backup, reason="The pod needs the backup disk"),
+    "ci-runners": _ci_runners,
+    "gaming-pc": _gaming_pc,
+    "hypervisor": _hypervisor,
+    "nas": partial(_backup, reason="The pod mounts a share of the NAS"),
+    "ollama": partial(_ollama, reason="The pod needs a GPU"),
+    "ollama-standalone": partial(_ollama, reason="The proxy's pod has the annotation needs-machines"),
+    "power-cut": _power_cut,
+}
+"""The keys are the names of the pages in docs/use-cases and of the directories in examples/."""
