@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from pydantic import ValidationError
@@ -37,8 +36,9 @@ class PoolFile:
             if kind is None or body.get("apiVersion") != kind.resource.api_version:
                 raise UsageError(f"{location} is not a Group or a slot. Choose another file with --file.")
             try:
-                kind.from_json(body | {"metadata": {"name": body["metadata"]["name"]} | body["metadata"]})
-            except (ValidationError, KeyError, TypeError) as error:
+                if not kind.from_json(body).name:
+                    raise UsageError(f"{location} has no metadata.name. Add one, or choose another --file.")
+            except ValidationError as error:
                 raise UsageError(f"{location} is invalid. Fix it, or choose another --file: {error}") from error
         self._saved = path.read_bytes().decode() if path.exists() else ""
         self._documents = split_documents(self._saved)
@@ -63,9 +63,9 @@ class PoolFile:
         self._documents.append(text if text.startswith("---") else f"---\n{text}")
 
     def remove_slot(self, name: str) -> str:
-        """Remove a slot's document and return its text. Raises UsageError if the slot is in a list."""
+        """Remove a slot's document and return its text. Raises UsageError if it also has other objects."""
         index = self._index(name)
-        if re.search(r"(?m)^\W*items\W*:", self._documents[index]):
+        if len(parse_document(self._documents[index])) > 1:
             raise UsageError(f"cannot remove the slot {name} from the list in {self.path}. Remove it manually.")
         return self._documents.pop(index)
 
