@@ -53,7 +53,7 @@ def read_documents(files: Iterable[str]) -> Iterator[tuple[str, JsonObject]]:
 
 def _list_items(document: Any) -> Iterable[Any]:
     """Return the items of a `kind: List` document. Any other document is its own only item."""
-    if isinstance(document, dict) and document.get("kind") == "List" and document.get("items") is not None:
+    if isinstance(document, dict) and document.get("kind") == "List" and isinstance(document.get("items"), list):
         items: Iterable[Any] = document["items"]
         return items
     return [document]
@@ -82,7 +82,11 @@ def as_yaml(objects: Iterable[JsonObject]) -> str:
 
 def split_documents(text: str) -> list[str]:
     """Return the text of each document, with its `---` line and its comments."""
-    return [part for part in re.split(r"(?m)^(?=---(?:\s|$))", text) if part]
+    documents: list[str] = []
+    for part in filter(None, re.split(r"(?m)^(?=---(?:\s|$))", text)):
+        follows_directive = documents and re.fullmatch(r"(?:[#%].*\n|\s)*", documents[-1]) and "%" in documents[-1]
+        documents.append(documents.pop() + part if follows_directive else part)
+    return documents
 
 
 def parse_document(text: str) -> list[JsonObject]:
@@ -104,7 +108,7 @@ def merge(base: JsonObject, fields: JsonObject) -> JsonObject:
 
 
 def set_field(text: str, path: Sequence[str], value: Any) -> str | None:
-    """Add a field to a document or replace a scalar, and keep all other text, including comments.
+    """Add a field to a document or replace its value, and keep all other text, including comments.
 
     Returns:
         The new text, or None if the document's style does not allow that, for example because of an anchor.
@@ -117,7 +121,7 @@ def set_field(text: str, path: Sequence[str], value: Any) -> str | None:
         (key, node), rest = entry, rest[1:]
     start, end = node.start_mark.index, node.end_mark.index
     if not rest:
-        new = yaml.dump([value], Dumper=_Dumper, default_flow_style=True).strip()[1:-1]
+        new = yaml.dump([value], Dumper=_Dumper, default_flow_style=True, width=sys.maxsize).strip()[1:-1]
     elif key is None or not isinstance(node, yaml.MappingNode):
         return None
     elif node.flow_style:

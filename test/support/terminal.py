@@ -8,8 +8,8 @@ import subprocess
 from contextlib import suppress
 
 
-def run_in_terminal(command, dialogue, *, timeout=120, **options):
-    """Run a command, require exit code 0, and return everything that the terminal showed.
+def run_in_terminal(command, dialogue, *, timeout=120, code=0, **options):
+    """Run a command, require the exit code `code`, and return everything that the terminal showed.
 
     Args:
         command: The program and its arguments.
@@ -41,7 +41,7 @@ def run_in_terminal(command, dialogue, *, timeout=120, **options):
                 os.write(terminal, f"{answer(screen) if callable(answer) else answer}\n".encode())
             while text := read():
                 screen += text
-            assert process.wait(timeout) == 0, screen
+            assert process.wait(timeout) == code, screen
         finally:
             process.kill()
             os.close(terminal)

@@ -191,7 +191,7 @@ def init(
             return
         installation = Installation(cluster, seconds)
         session = Session(installation, flags, terminal, Credentials(installation, flags, terminal))
-        Init(session, options).run(list(dict.fromkeys([*(nodes or ()), *flags.nodes])), address or "")
+        Init(session, options, list(dict.fromkeys([*(nodes or ()), *flags.nodes]))).run(address or "")
 
 
 app = single_command_app(init)

@@ -13,7 +13,7 @@ from homelab_autoscaler.cli.init.machine import index_slots
 from homelab_autoscaler.cli.init.ownership import last_applied, patch_from_file
 from homelab_autoscaler.cli.init.pool_file import PoolFile
 from homelab_autoscaler.cli.init.samples import is_sample, use_case_settings
-from homelab_autoscaler.cli.yaml_files import as_yaml, merge, nest
+from homelab_autoscaler.cli.yaml_files import as_yaml, merge, nest, parse_document
 from homelab_autoscaler.install.pool import slot_with_spec
 from homelab_autoscaler.slot.freeze import find_active_freeze
 
@@ -38,16 +38,21 @@ class Definitions:
         self.applied = {slot.name: slot for slot in installation.slots if slot.namespace == installation.namespace}
         in_file, nodes = self.file.objects(Node), installation.nodes
         self._samples = {name: slot for name, slot in in_file.items() if is_sample(slot, nodes.values())}
-        own = [slot for name, slot in in_file.items() if name not in self._samples]
-        self.slots = index_slots([*own, *self.applied.values()], nodes)
+        self._sample_bodies = {name: body for name, body in self.file.bodies(Node).items() if name in self._samples}
+        real = [slot for name, slot in in_file.items() if name not in self._samples]
+        self.slots = index_slots([*real, *self.applied.values()], nodes)
         self._edits_elsewhere: dict[str, JsonObject] = {}
         """The new fields of slots that another file defines, by slot name."""
         self._previous_files: dict[Path, PoolFile] = {}
         self._notes: list[str] = []
 
     def is_in_file(self, slot: Node) -> bool:
-        """Return whether the file defines the slot."""
+        """Return whether the file defines the slot. A sample with its name does not count."""
         return slot.name in self.file.bodies(Node) and slot.name not in self._samples
+
+    def unapplied_names(self) -> set[str]:
+        """Return the names of the file's slots that are neither samples nor in the cluster."""
+        return self.file.bodies(Node).keys() - self._samples.keys() - self.applied.keys()
 
     def check_same_name(self, slot: Node) -> None:
         """Raise UsageError if the file has another slot for the slot's node."""
@@ -60,7 +65,7 @@ class Definitions:
                 )
 
     def group(self, name: str) -> Group | None:
-        """Return the Group as it will be after the file is applied."""
+        """Return the Group as it will be after the file is applied. This can send a dry run to the API server."""
         change = self._group_change(name)
         return change.result if change else self.file.objects(Group).get(name)
 
@@ -73,6 +78,13 @@ class Definitions:
         changes: list[Change[Any] | None] = [*map(self._group_change, sorted({slot.group for slot in slots}))]
         changes += [self._slot_change(slot.name) for slot in slots if slot.name in self.applied]
         return [change for change in changes if change and change.differences()]
+
+    def validate(self, slots: Sequence[Node]) -> None:
+        """Raise UsageError if the manifest of one of the slots or their pools has a misspelled field."""
+        for kind, used in ((Group, {slot.group for slot in slots}), (Node, {slot.name for slot in slots})):
+            for name, body in self.file.bodies(kind).items():
+                if name in used:
+                    self._installation.check_field_names(kind, body)
 
     def add_group(self, body: JsonObject) -> None:
         """Add a Group to the file."""
@@ -101,6 +113,8 @@ class Definitions:
             text = self._take_from_previous_file(current)
             if not self.is_in_file(slot):
                 self._add_slot(current, pool, text or as_yaml([_manifest_of(current)]))
+            elif text:
+                self._notes.append(f"{self.file.path} already had the slot. This was the removed text:\n{text}")
         if self.is_in_file(slot) and (in_file := self.file.objects(Node)[slot.name]).group != pool:
             keys = in_file.metadata.labels.keys() & {names.LABEL_GROUP, names.LABEL_SHORT_GROUP}
             for key in keys or [names.LABEL_GROUP]:
@@ -109,6 +123,8 @@ class Definitions:
     def save(self, pools: Iterable[str]) -> list[str]:
         """Write the files without the remaining samples of `pools`. Return the lines to print. Raises CommandError."""
         file, lines = self.file, []
+        for previous in self._previous_files.values():
+            previous.check_writable()
         if file.is_changed:
             for sample in [sample for sample in self._samples.values() if sample.group in pools]:
                 file.remove_slot(sample.name)
@@ -123,21 +139,35 @@ class Definitions:
         return lines + self._notes
 
     def _add_slot(self, slot: Node, pool: str, text: str) -> None:
-        sample = self._find_sample(slot, pool)
-        settings = use_case_settings(self.file.bodies(Node)[sample.name], slot) if sample else {}
+        sample, settings = self._find_sample(slot, pool), {}
+        if sample is not None:
+            settings = use_case_settings(self._sample_bodies[sample.name], parse_document(text)[0])
         for name in self._samples.keys() & {slot.name, sample and sample.name}:
             del self._samples[name]
             self.file.remove_slot(name)
-            kept = f", and takes over its {', '.join(path[-1] for path in settings)}" if settings else ""
-            self._notes.append(f"{slot.name} replaces the sample slot {name}{kept}.")
+            self._notes.append(f"{slot.name} replaces the sample slot {name}.")
+            for dependent in self.file.objects(Node).values():
+                if name != slot.name and name in (hosts := dependent.spec.depends_on):
+                    renamed = [slot.name if host == name else host for host in hosts]
+                    self.file.set_slot_field(dependent.name, ("spec", "dependsOn"), renamed)
         self.file.append(text)
         for path, value in settings.items():
             self.file.set_slot_field(slot.name, path, value)
+        if settings:
+            self._notes.append(f"{slot.name} gets the sample's {', '.join(path[-1] for path in settings)}.")
+        body = self.file.bodies(Node)[slot.name]
+        for other in self.file.bodies(Node).values() if sample is None else ():
+            # An earlier run may have replaced the sample. Copying from a real machine could be wrong.
+            missing = other["spec"].keys() & {"killIfCommands", "dependsOn"} - body["spec"].keys()
+            if missing and Node.from_json(other).group == pool:
+                fields, name = " and ".join(sorted(missing)), other["metadata"]["name"]
+                self._notes.append(f"Warning: {name} has {fields}, but {slot.name} does not. Add it if it applies.")
 
     def _find_sample(self, slot: Node, pool: str) -> Node | None:
-        is_standalone = slot.spec.probe is not None
-        samples = [s for s in self._samples.values() if s.group == pool and (s.spec.probe is not None) == is_standalone]
-        return min(samples, key=lambda sample: sample.name != slot.name, default=None)
+        """Return the best sample for a slot. One that this run has replaced still serves further machines."""
+        samples = map(Node.from_json, self._sample_bodies.values())
+        alike = [s for s in samples if s.group == pool and (s.spec.probe is None) == (slot.spec.probe is None)]
+        return min(alike, key=lambda s: (s.name != slot.name, s.name not in self._samples), default=None)
 
     def _take_from_previous_file(self, slot: Node) -> str:
         """Remove the slot from the default file of its current pool, and return its text, or "" if it is not there."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -18,7 +19,15 @@ from homelab_autoscaler.install.lookup import find_operator_namespace, find_oper
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
 from homelab_autoscaler.install.power_method import PLACEHOLDER, Operation, driver_schema
-from homelab_autoscaler.runtime import ApiError, Client, ForbiddenError, InvalidError, KindNotServedError, NotFoundError
+from homelab_autoscaler.runtime import (
+    ApiError,
+    Client,
+    ForbiddenError,
+    InvalidError,
+    KindNotServedError,
+    NotFoundError,
+    get_or_none,
+)
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
@@ -89,13 +98,18 @@ class Installation:
         return exclusion_reason(node, self.operator_nodes) or ("" if self.is_ready(node.name) else "is not Ready")
 
     def is_ready(self, node_name: str) -> bool:
-        """Return whether the node was Ready when the command started."""
+        """Return whether the node was Ready when it was read."""
         ready = self.nodes[node_name].condition("Ready") if node_name in self.nodes else None
         return ready is not None and ready.status == "True"
 
     def needs_keeping_on(self, slot: Node) -> bool:
-        """Return whether a new slot's machine is running and could be powered off. A probe has already succeeded."""
-        return slot.spec.has_shutdown if slot.spec.probe else self.is_ready(slot.spec.kubernetes_node_name)
+        """Return whether a new slot's machine is running and could be powered off."""
+        if slot.spec.probe:
+            return slot.spec.has_shutdown  # `init` adds a standalone machine only after it has responded.
+        name = slot.spec.kubernetes_node_name
+        if not self.is_ready(name) and (node := get_or_none(self.client, CoreNode, name)):
+            self.nodes[name] = node  # The user may have powered the machine on since the start.
+        return self.is_ready(name)
 
     def check_available(self, name: str, pool: str) -> None:
         """Raise UsageError unless the node can be added to a pool."""
@@ -120,6 +134,16 @@ class Installation:
         """Raise CommandError if the API server would reject the object."""
         with self.reporting_invalid(body["metadata"]["name"]):
             self.client.create_json(kind, body, self.namespace, dry_run=True)
+
+    def check_field_names(self, kind: type[KubeObject], body: JsonObject) -> None:
+        """Raise UsageError if the manifest has a field that the API server would drop."""
+        try:
+            self.client.create_json(kind, body, self.namespace, dry_run=True, strict=True)
+        except ApiError as error:  # For example, the object exists. The API server checks the field names first.
+            if unknown := re.findall(r'unknown field "([^"]+)"', error.message):
+                raise UsageError(
+                    f"{body['metadata']['name']} has no field {', '.join(unknown)}. Correct the name in the file."
+                ) from error
 
     @contextmanager
     def reporting_invalid(self, name: str) -> Iterator[None]:

@@ -66,7 +66,7 @@ def last_applied(obj: KubeObject) -> JsonObject:
 
 
 def patch_from_file(obj: KubeObject, body: JsonObject) -> JsonObject:
-    """Return the merge patch that applies a manifest. It removes the fields that the last applied one had."""
+    """Return the merge patch that applies a manifest. Fields that only the last applied one had are removed."""
     return merge(
         _with_removals(body, last_applied(obj)), {"metadata": {"annotations": {LAST_APPLIED: json.dumps(body)}}}
     )

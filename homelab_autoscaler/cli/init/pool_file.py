@@ -40,8 +40,14 @@ class PoolFile:
                     raise UsageError(f"{location} has no metadata.name. Add one, or choose another --file.")
             except ValidationError as error:
                 raise UsageError(f"{location} is invalid. Fix it, or choose another --file: {error}") from error
-        self._saved = path.read_bytes().decode() if path.exists() else ""
+        self._saved = self._read()
         self._documents = split_documents(self._saved)
+        groups = [body for text in self._documents for body in parse_document(text) if body["kind"] == "Group"]
+        if groups and not self.bodies(Group):
+            raise UsageError(
+                f"{path} has only pools of the namespace {groups[0]['metadata']['namespace']}, but init uses "
+                f"{namespace}. Change metadata.namespace in the file, or set --namespace."
+            )
 
     @property
     def is_changed(self) -> bool:
@@ -80,12 +86,15 @@ class PoolFile:
         self._documents[index] = changed
 
     def check_writable(self) -> None:
-        """Raise UsageError if `save` would be denied."""
+        """Raise UsageError if the file cannot be written, or another program has changed it."""
+        if self._read() != self._saved:
+            raise UsageError(f"{self.path} has changed since init read it. Nothing was saved. Run the command again.")
         if not os.access(self.path if self.path.exists() else self.path.parent, os.W_OK):
             raise UsageError(f"cannot write {self.path}. Check its directory, or choose another path with --file.")
 
     def save(self) -> None:
         """Write the file. Raises CommandError."""
+        self.check_writable()
         text = "".join(self._documents)
         try:
             self.path.write_bytes(text.encode())
@@ -94,6 +103,9 @@ class PoolFile:
                 f"cannot write {self.path}: {error.strerror}. Choose another path with --file."
             ) from error
         self._saved = text
+
+    def _read(self) -> str:
+        return self.path.read_bytes().decode() if self.path.exists() else ""
 
     def _index(self, name: str) -> int:
         return next(index for index, text in enumerate(self._documents) if name in self._parse(text, Node))

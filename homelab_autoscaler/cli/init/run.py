@@ -81,6 +81,7 @@ class InitOptions:
     def repeated_flags(self) -> list[str]:
         """The flags with which another run continues this one."""
         flags = [f"--{name}={value}" for name, value in (("pool", self.pool), ("file", self.file)) if value]
+        flags += [f"--watts={f'{name}:' if name else ''}{watts}" for name, watts in self.watts.items()]
         if self.activity_check is not None:
             flags.append("--activity-check" if self.activity_check else "--no-activity-check")
         return flags
@@ -93,27 +94,32 @@ class InitOptions:
 class Init:
     """One run of `init`."""
 
-    def __init__(self, session: Session, options: InitOptions) -> None:
+    def __init__(self, session: Session, options: InitOptions, machines: Sequence[str]) -> None:
         self._session = session
         self._installation = session.installation
         self._terminal = session.terminal
         self._options = options
-        self._path = options.file or Path(f"{options.pool or DEFAULT_POOL}.yaml")
+        self._machines = machines
+        pool_by_machine = {machine_name(slot): slot.group for slot in self._installation.slots}
+        pools = {pool_by_machine.get(name) for name in machines}
+        self._default_pool = options.pool or (len(pools) == 1 and pools.pop()) or DEFAULT_POOL
+        self._path = options.file or Path(f"{self._default_pool}.yaml")
         self._definitions = Definitions(self._installation, self._path)
         self._slots = self._definitions.slots
-        self._selection = Selection(session, self._slots, options.pool or DEFAULT_POOL, self._path)
+        self._selection = Selection(session, self._slots, self._default_pool, self._path)
 
-    def run(self, machines: Sequence[str], address: str = "") -> None:
+    def run(self, address: str = "") -> None:
         """Set up the named machines, the standalone machine at `address`, or the machines that the user selects.
 
         Raises:
             CommandError: The input is incomplete or invalid, or a machine failed a test.
         """
         terminal, definitions = self._terminal, self._definitions
-        machines = self._selection.select(machines, address)
+        machines = self._selection.select(self._machines, address)
         slots = self._define_slots(machines)
         unapplied = [slot for slot in slots if slot.name not in definitions.applied]
         self._check_adoption(unapplied)
+        definitions.validate(slots)
         changes = definitions.changes(slots)
         to_prepare = [slot for slot in slots if not self._is_only_moved(slot)]
         hosts = find_hosts(self._session, to_prepare)
@@ -128,7 +134,7 @@ class Init:
         if not self._apply(slots, changes, again):
             return
         # Without a terminal, the user has had no chance to run the setup script.
-        may_be_unprepared = () if terminal.is_interactive else filter(self._has_new_login, to_prepare)
+        may_be_unprepared = () if terminal.is_interactive else filter(self._needs_ssh_setup, to_prepare)
         untested = [slot.name for slot in (may_be_unprepared if secrets_exist else slots)]
         if untested:
             terminal.print("\nAfter the steps above, you can check access without powering anything off:")
@@ -163,7 +169,7 @@ class Init:
             return self._options.pool
         if slot is not None and definitions.is_in_file(slot):
             return definitions.file.objects(Node)[slot.name].group or DEFAULT_POOL
-        default = (slot and slot.group) or DEFAULT_POOL
+        default = (slot and slot.group) or self._default_pool
         in_file = list(definitions.file.bodies(Group)) if self._options.file else []
         if len(in_file) > 1 and default not in in_file:
             raise UsageError(f"{self._path} has the pools {', '.join(in_file)}. Choose one with --pool.")
@@ -195,7 +201,8 @@ class Init:
     def _check_adoption(self, unapplied: Sequence[Node]) -> None:
         """Raise UsageError if applying a slot would power its machine off."""
         for pool in sorted({slot.group for slot in unapplied}):
-            group = self._definitions.group(pool)
+            current = self._installation.groups.get(pool)
+            group = current if current and find_gitops_tool(current) else self._definitions.group(pool)
             if group is None or not group.spec.adopt_running_machines:
                 raise UsageError(
                     f'pool "{pool}" would power the new machines off, because it has no Group with '
@@ -273,9 +280,14 @@ class Init:
 
     def _with_check(self, slot: Node) -> Node:
         """Return the slot with an activity check, if it should get one."""
-        if slot.spec.activity_check or self._options.activity_check is False or not slot.spec.has_shutdown:
+        requested = self._options.activity_check
+        if requested is False and slot.spec.activity_check:
+            raise UsageError(f"--no-activity-check: {slot.name} has a check. Remove spec.activityCheck from its file.")
+        if requested and not slot.spec.has_shutdown:
+            raise UsageError(f"--activity-check: {slot.name} has no shutdown, so it needs no check. Omit the flag.")
+        if slot.spec.activity_check or requested is False or not slot.spec.has_shutdown:
             return slot
-        define = partial(define_check, self._session, slot, requested=bool(self._options.activity_check))
+        define = partial(define_check, self._session, slot, requested=bool(requested))
         if (check := self._terminal.retry(define)) is None:
             return slot
         self._definitions.edit_slot(slot, ("spec", ACTIVITY_CHECK), check)
@@ -284,7 +296,7 @@ class Init:
             raise CommandError("the cluster does not support spec.activityCheck. Upgrade the operator and its CRDs.")
         return slot
 
-    def _has_new_login(self, slot: Node) -> bool:
+    def _needs_ssh_setup(self, slot: Node) -> bool:
         """Return whether the slot uses SSH, and is new or has other power settings or another check."""
         current, check = self._definitions.applied.get(slot.name), slot.spec.activity_check
         uses_ssh = bool(check and check.ssh) or any(step.driver == "ssh" for _, step in driver_steps_of(slot))
@@ -295,14 +307,17 @@ class Init:
         return self._definitions.applied.get(slot.name, slot).group != slot.group
 
     def _is_only_moved(self, slot: Node) -> bool:
-        return self._is_moved(slot) and not self._has_new_login(slot) and not self._session.credentials.new
+        return self._is_moved(slot) and not self._needs_ssh_setup(slot) and not self._session.credentials.new
 
     def _save_secrets(self) -> bool:
         """Create or print the new Secrets. Return whether all Secrets are in the cluster."""
         secrets = self._session.credentials.manifests()
         if secrets and self._options.print_secrets:
             typer.echo(as_yaml(secrets), nl=False)
-            self._terminal.print("Printed the new Secrets. Encrypt or apply them now, because init keeps no copy.")
+            self._terminal.print(
+                "Printed the new Secrets. Encrypt or apply them now, because init keeps no copy. They must be in the "
+                "cluster before you run init again."
+            )
             return False
         for body in secrets:
             self._installation.as_kubectl.create_json(Secret, body, self._installation.namespace)
@@ -319,16 +334,20 @@ class Init:
         for change in changes:
             if tool := find_gitops_tool(change.current):
                 terminal.print(f"{tool} manages {change.current.name}. Commit the change to Git to apply it.")
-        # Flux would revert an uncommitted change. Argo CD would not apply a committed field, and so never remove it.
-        own_changes = [change for change in changes if not find_gitops_tool(change.current)]
-        own_pools = {slot.group for slot in slots if not find_gitops_tool(slot)}
-        new_pools = sorted(own_pools - self._installation.groups.keys())
-        if not (unapplied or own_changes or new_pools):
-            return not changes
+        # Flux would revert a change that is not in Git. Argo CD would not own a field that init has set.
+        to_apply = [change for change in changes if not find_gitops_tool(change.current)]
+        pools = {slot.group for slot in slots if slot in unapplied or not find_gitops_tool(slot)}
+        new_pools = sorted(pools - self._installation.groups.keys())
+        if others := sorted(self._definitions.unapplied_names() - {slot.name for slot in slots}):
+            terminal.print(
+                f"{self._path} also has {', '.join(others)}. init applies only the machines that you select."
+            )
+        if not (unapplied or to_apply or new_pools):
+            return not changes  # There is nothing to test before the changes have come from Git.
         if unapplied:
             terminal.print("If init applies the file, each running machine stays on until its power test passes.")
         # A pool's settings also affect its other machines, and two files may use the same name for different pools.
-        decision, default = self._options.apply, not any(isinstance(change.current, Group) for change in own_changes)
+        decision, default = self._options.apply, not any(isinstance(change.current, Group) for change in to_apply)
         if not (terminal.confirm(f"Apply {self._path} now?", default=default) if decision is None else decision):
             terminal.print(f"Not applied. Commit {self._path} to Git, or apply and test it with:\n  {again} --apply")
             if unapplied:
@@ -339,7 +358,7 @@ class Init:
                 )
             print_test_commands(self._session, unapplied)
             return False
-        self._write_to_cluster(new_pools, own_changes, unapplied)
+        self._write_to_cluster(new_pools, to_apply, unapplied)
         return True
 
     def _write_to_cluster(

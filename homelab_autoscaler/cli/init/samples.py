@@ -21,19 +21,34 @@ _MACHINE_FIELDS: Final = frozenset({"kubernetesNodeName", "probe", "power", "act
 
 
 def is_sample(slot: Node, nodes: Iterable[CoreNode]) -> bool:
-    """Return whether the slot's power devices have an address for documentation, and no node has one."""
+    """Return whether the slot's power settings have an address for documentation, in a cluster that uses none."""
     power = json.dumps(slot.spec.power.to_json() if slot.spec.power else None)
     is_range_in_use = any(_DOCUMENTATION_ADDRESS.match(node.internal_ip) for node in nodes)
     return bool(_DOCUMENTATION_ADDRESS.search(power)) and not is_range_in_use
 
 
-def use_case_settings(sample: JsonObject, slot: Node) -> dict[tuple[str, ...], object]:
-    """Return the fields that the slot takes over from the sample, such as `killIfCommands`, by their path."""
-    spec, own = sample["spec"], slot.spec.model_dump(by_alias=True, exclude_defaults=True)
-    fields: dict[tuple[str, ...], object] = {
-        ("spec", name): value for name, value in spec.items() if name not in _MACHINE_FIELDS and name not in own
+def use_case_settings(sample: JsonObject, body: JsonObject) -> dict[tuple[str, ...], object]:
+    """Return the fields that a slot's manifest lacks and takes over from the sample, such as `killIfCommands`."""
+    spec = {name: value for name, value in sample["spec"].items() if name not in _MACHINE_FIELDS}
+    probe = sample["spec"].get("probe", {})
+    probe = {
+        "readiness": probe.get("readiness"),
+        "aliases": [alias for alias in probe.get("aliases", ()) if not alias.endswith(".example.com")],
     }
-    if (readiness := spec.get("probe", {}).get("readiness")) and slot.spec.probe and not slot.spec.probe.readiness:
-        text = json.dumps(readiness).replace(probe_host(Node.from_json(sample)), probe_host(slot))
-        fields["spec", "probe", "readiness"] = json.loads(text)
-    return fields
+    if old_host := probe_host(Node.from_json(sample)):
+        probe = json.loads(json.dumps(probe).replace(f'"{old_host}"', f'"{probe_host(Node.from_json(body))}"'))
+    sections = {
+        ("metadata", "labels"): (sample["metadata"].get("labels", {}), body["metadata"].get("labels", {})),
+        ("metadata", "annotations"): (
+            sample["metadata"].get("annotations", {}),
+            body["metadata"].get("annotations", {}),
+        ),
+        ("spec",): (spec, body["spec"]),
+        ("spec", "probe"): (probe, body["spec"].get("probe", {})),
+    }
+    return {
+        (*path, name): value
+        for path, (offered, present) in sections.items()
+        for name, value in offered.items()
+        if value and name not in present
+    }

@@ -84,7 +84,9 @@ class Selection:
         for name in sorted({*nodes, *self._slots}, key=natural_key):
             if name in self._slots:
                 slot = self._slots[name]
-                note = f"already in {f'pool {slot.group}' if slot in self._installation.slots else self._file}"
+                is_applied = slot in self._installation.slots
+                note = f"already in {f'pool {slot.group}' if is_applied else self._file}"
+                available += [] if is_applied else [name]
             elif reason := self._installation.unavailable_reason(nodes[name]):
                 note = f"no, it {reason}"
             else:

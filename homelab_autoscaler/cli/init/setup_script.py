@@ -86,7 +86,7 @@ def set_up_hosts(terminal: Terminal, hosts: Sequence[Host]) -> None:
         block = machine_setup.as_root_block(commands)
         terminal.print(f"\nThis script prepares {', '.join(host.name for host in alike)}:\n\n{block}\n")
         if remaining := ", ".join(host.name for host in alike if not _offer_to_run(terminal, host)):
-            terminal.print(f"Paste the script, from sudo to EOF, into a shell on {remaining}. Then log out.")
+            terminal.print(f"Paste all of the script into a shell on {remaining}. Then log out.")
             if terminal.is_interactive:
                 terminal.ask("Press Enter when you have done that", "")
 

@@ -8,11 +8,12 @@ import pytest
 import yaml
 from doc_snippets import DOCS
 from installed.cluster import ROOT
-from installed.init_lab import NO_CHECK
+from installed.init_lab import NO_CHECK, plug_flags
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.install.pool import group_manifest
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch
 
@@ -153,3 +154,71 @@ def test_commands_of_a_use_case_replace_every_sample_with_a_new_machine(lab, pag
         assert all(slot["spec"].get(key) == sample["spec"].get(key) for key in ("killIfCommands", "dependsOn"))
         assert ("readiness" in str(slot)) == ("readiness" in str(sample))
     lab.cluster.kubectl("apply", "--dry-run=server", "-f", str(file))
+
+
+@pytest.mark.exhaustive
+def test_every_machine_gets_the_settings_of_the_sample_or_a_warning(lab):
+    first, second, third = map(lab.machine, "abc")
+    file = shutil.copy(ROOT / "examples/gaming-pc/pool.yaml", lab.file)
+    lab.pool_flags = [f"--file={file}", "--power=plug", "--set=plug.kind=shelly", "--set=plug.cutRunning=true"]
+
+    def add(*nodes):
+        return lab.init(*nodes, *(f"--set={name}:plug.address={name}.invalid" for name in nodes)).stdout
+
+    add(first, second)
+    output = add(third)
+
+    assert [bool(slot["spec"].get("killIfCommands")) for slot in slots_in(file).values()] == [True, True, False]
+    assert f"has killIfCommands, but {third} does not" in output
+    assert f"also has {first}, {second}" in output
+
+
+@pytest.mark.exhaustive
+def test_host_keeps_the_edits_of_its_sample_and_its_dependents(lab):
+    text = (ROOT / "examples/hypervisor/pool.yaml").read_text()
+    lab.file.write_text(text.replace("    readiness:", "    aliases: [pve.lan, pve.example.com]\n    readiness:"))
+    lab.pool_flags = [f"--file={lab.file}", "--pool=hypervisors"]
+
+    with socket.create_server(("127.0.82.2", 0)) as service:
+        lab.init("host", "--address={}:{}".format(*service.getsockname()), *plug_flags("host.invalid"))
+
+    slots = {name: slot["spec"] for name, slot in slots_in(lab.file).items()}
+    assert (slots["host"]["probe"]["aliases"], slots["vm-1"]["dependsOn"]) == (["pve.lan"], ["host"])
+    assert slots["host"]["probe"]["readiness"] == {"tcpSocket": {"host": "127.0.82.2", "port": 8006}}
+
+
+@pytest.mark.exhaustive
+def test_misspelled_field_in_the_file_of_the_machines_pool_is_rejected(lab, node):
+    lab.file.write_text(lab.file.read_text().replace("idleTimeout: 10m", "idelTimeout: 8h"))
+
+    assert "no field spec.wakeOnDemand.idelTimeout" in lab.init(node, "--apply", code=2).stderr
+
+
+@pytest.mark.exhaustive
+def test_new_machine_is_not_added_before_git_has_let_its_pool_adopt_it(lab):
+    metadata = {"name": lab.pool, "labels": {"kustomize.toolkit.fluxcd.io/name": "pools"}}
+    lab.cluster.client.create_json(Group, {"metadata": metadata, "spec": {}}, POOLS_NAMESPACE)
+    lab.file.write_text(yaml.safe_dump(group_manifest(lab.pool, POOLS_NAMESPACE, [])))
+
+    assert "adoptRunningMachines" in lab.init(lab.machine("m"), *plug_flags(lab.pool), "--apply", code=2).stderr
+    assert lab.names(Node) == set()
+
+
+@pytest.mark.exhaustive
+def test_machine_that_boots_during_the_dialogue_waits_for_its_power_test(lab):
+    def set_power(on):
+        lab.cluster.on_machine(name, lambda machine: machine.press_button() if on else machine.cut_power())
+        if not on:
+            lab.cluster.client.delete(CoreNode, name)
+        lab.cluster.pool().until("the Node follows", lambda: lab.cluster.pool().is_node_ready(name) == on)
+        return "y"
+
+    name = lab.machine("m")
+    lab.init(name, *plug_flags(lab.pool))
+    set_power(False)
+
+    lab.init_in_terminal(
+        ("Apply", lambda _: set_power(True)), ("Test again", "n"), flags=[name, NO_CHECK, "--timeout=30s"], code=1
+    )
+
+    assert lab.claim_sources() == {name: "Manual"}

@@ -1,6 +1,7 @@
 """`init` edits a user's file without losing other text or objects."""
 
 import json
+from pathlib import Path
 
 import pytest
 
@@ -43,3 +44,21 @@ def test_object_without_a_name_is_rejected(tmp_path):
 
     with pytest.raises(UsageError, match=r"metadata\.name"):
         PoolFile(path, "lab")
+
+
+def test_edit_by_another_program_is_not_overwritten(tmp_path):
+    path = tmp_path / "pool.yaml"
+    path.write_text(f"%YAML 1.1\n{as_yaml([slot('a')])}")
+    file = PoolFile(path, "lab")
+    file.remove_slot("a")
+    path.write_text("# Mine\n")
+
+    with pytest.raises(UsageError, match="has changed"):
+        file.save()
+
+    assert path.read_text() == "# Mine\n"
+
+
+def test_file_whose_pools_are_in_another_namespace_is_rejected():
+    with pytest.raises(UsageError, match="only pools of the namespace homelab-pools"):
+        PoolFile(Path(__file__).parents[3] / "examples/ollama/pool.yaml", "lab")
