@@ -56,11 +56,18 @@ def normalize(text):
     return "\n".join(" ".join(line.split()) for line in text.splitlines() if line.strip())
 
 
-def assert_output_matches(output, expected):
-    """Require the expected lines in order. A line with only "..." stands for any number of lines."""
+def matches(output, expected):
+    """Return whether the expected lines appear in order. A line with only "..." stands for any number of lines."""
     lines = normalize(expected).splitlines()
     pattern = "".join("(?:.*\n)*" if line == "..." else f"{re.escape(line)}\n" for line in lines)
-    assert re.fullmatch(pattern, f"{normalize(output)}\n".lstrip()), f"The page has:\n{expected}\nBut got:\n{output}"
+    return re.fullmatch(pattern, f"{normalize(output)}\n".lstrip())
+
+
+def assert_outputs_match(outputs):
+    differences = [
+        f"The page has:\n{page}\nBut got:\n{output}" for output, page in outputs if not matches(output, page)
+    ]
+    assert not differences, "\n".join(differences)
 
 
 @pytest.fixture
@@ -108,6 +115,7 @@ def user(uninstalled, e2e_environment, machines, tmp_path):
 
 
 def follow_tutorial(user, pool, cluster, machines):
+    """Run the steps. Return each output with the one on the page, so that other wording does not end a long run."""
     machine, *others = machines
     (server,) = {node["metadata"]["name"] for node in cluster.items("/api/v1/nodes")} - {m.name for m in machines}
     dialogue = [
@@ -128,7 +136,7 @@ def follow_tutorial(user, pool, cluster, machines):
     if card.get("port", 9) != 9 or card["mac"] not in machine.run("ip link"):
         init.commands = f"homelab-autoscaler init {' '.join(f'--set wakeOnLan.{k}={v}' for k, v in card.items())}"
         init.output = re.sub(r".*wakeOnLan.mac.*|.*MAC address.*", "", init.output)
-    power_states = []
+    power_states, outputs = [], []
     for step in steps:
         output = user.run(step.commands, *(dialogue if step is init else ()))
         if step is init:
@@ -138,7 +146,7 @@ def follow_tutorial(user, pool, cluster, machines):
         for other in others:
             output = output.replace(other.name, "mini-2")
         output = output.replace(machine.name, "mini-1").replace(server, "server")
-        assert_output_matches(output, step.output)
+        outputs.append((output, step.output))
         power_states.append(machine.is_on())
         if machine.is_on():
             assert "Wake-on: g" in machine.run("sudo ethtool eth0"), "the setting survives a boot"
@@ -147,6 +155,7 @@ def follow_tutorial(user, pool, cluster, machines):
     assert [entry.sender.partition(" from")[0] for entry in pool.ledger()[-2:]] == ["magic packet"] * 2
     assert pool.commands(machine) == ["on", "on"]
     assert not any(pool.commands(other) for other in others)
+    return outputs
 
 
 @pytest.mark.cluster
@@ -162,9 +171,10 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
         install += " --take-ownership"  # Of the admission policy that an uninstall keeps.
     user.run(f"{install} --set wakeOnLan.enabled=true")
 
-    follow_tutorial(user, empty_pool, cluster, machines)
+    outputs = follow_tutorial(user, empty_pool, cluster, machines)
 
     installation.doctor()
+    assert_outputs_match(outputs)
 
 
 def page_commands(page):
@@ -237,7 +247,7 @@ def test_readme_tutorial_backup_and_gaming_work_on_the_same_machine(
     user.run(install.replace("registry.example/me", os.environ["REGISTRY"]), cwd=ROOT)
 
     try:
-        follow_tutorial(user, empty_pool, cluster, machines)
+        outputs = follow_tutorial(user, empty_pool, cluster, machines)
         unclaim = follow_backup(user, empty_pool, cluster)
         follow_gaming(user, empty_pool, cluster, e2e_environment.image)
         cluster.kubectl("delete", "job", "render")
@@ -245,3 +255,4 @@ def test_readme_tutorial_backup_and_gaming_work_on_the_same_machine(
         assert (user.machine.is_on(), empty_pool.commands(user.machine)) == (False, ["on"] * 4)
     finally:
         cluster.kubectl("delete", "job/render", "namespace/backup", "pv/backup-disk", "--ignore-not-found")
+    assert_outputs_match(outputs)
