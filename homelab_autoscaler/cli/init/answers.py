@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from contextlib import AbstractContextManager, redirect_stdout
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -63,9 +64,8 @@ class Terminal:
 
     def ask(self, question: str, default: str | None = None, *, hidden: bool = False) -> str:
         """Return the user's answer. Without a default, the answer cannot be empty."""
-        answer: str = typer.prompt(
-            question, default, hide_input=hidden, show_default=bool(default), err=self.use_stderr
-        )
+        with self._prompting():
+            answer: str = typer.prompt(question, default, hide_input=hidden, show_default=bool(default))
         return answer if hidden else answer.strip()
 
     def ask_until_valid(self, question: str, accept: Callable[[str], T], default: str | None = None) -> T:
@@ -78,7 +78,12 @@ class Terminal:
 
     def confirm(self, question: str, *, default: bool) -> bool:
         """Ask a yes/no question. Without a terminal, the answer is no."""
-        return self.is_interactive and typer.confirm(question, default, err=self.use_stderr)
+        with self._prompting():
+            return self.is_interactive and typer.confirm(question, default)
+
+    def _prompting(self) -> AbstractContextManager[object]:
+        # Even with `err=True`, a prompt writes a space to stdout, which would indent the YAML that follows.
+        return redirect_stdout(sys.stderr if self.use_stderr else sys.stdout)
 
     def retry(self, step: Callable[[], T]) -> T:
         """Return the result of `step`. After an error, let the user repeat the step instead of the whole command."""

@@ -1,9 +1,11 @@
 """How `init` reads the values that a user types."""
 
 import io
+import sys
 from types import SimpleNamespace
 
 import pytest
+from terminal import run_in_terminal
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.errors import UsageError
@@ -71,3 +73,12 @@ def test_invalid_address_is_rejected(address):
 def test_standalone_slots_hide_neither_each_other_nor_a_node():
     slots = [Node.from_json({"metadata": {"name": name}, "spec": {"probe": parse_address(name)}}) for name in "ab"]
     assert index_slots(slots, nodes=["b"]).keys() == {"a", "slot/b"}
+
+
+@pytest.mark.slow
+def test_prompts_leave_stdout_to_the_secrets(tmp_path):
+    script = f"from {Terminal.__module__} import *; t = Terminal(True, True); t.ask('A'); t.confirm('B', default=True)"
+
+    run_in_terminal(["sh", "-c", '"$0" -c "$1" >out', sys.executable, script], [("A", "x"), ("B", "y")], cwd=tmp_path)
+
+    assert (tmp_path / "out").read_text() == ""
