@@ -81,10 +81,11 @@ class Definitions:
 
     def validate(self, slots: Sequence[Node]) -> None:
         """Raise UsageError if the manifest of one of the slots or their pools has a misspelled field."""
-        for kind, used in ((Group, {slot.group for slot in slots}), (Node, {slot.name for slot in slots})):
-            for name, body in self.file.bodies(kind).items():
-                if name in used:
-                    self._installation.check_field_names(kind, body)
+        groups, bodies = self.file.bodies(Group), self.file.bodies(Node)
+        for name in sorted(groups.keys() & {slot.group for slot in slots}):
+            self._installation.check_field_names(Group, groups[name])
+        for slot in filter(self.is_in_file, slots):
+            self._installation.check_field_names(Node, bodies[slot.name])
 
     def add_group(self, body: JsonObject) -> None:
         """Add a Group to the file."""
