@@ -57,7 +57,7 @@ class BlockingPod(NamedTuple):
         pod: The pod.
         reason: The rest of a sentence about the pod, such as "has no controller".
         fix: What a user can do about that, as an imperative. Empty if the pod is doing normal work.
-        is_misconfigured: Whether the fix also applies to a pod for which the machine was woken.
+        is_misconfigured: Whether the fix also applies to a task, or to a pod for which the machine was woken.
     """
 
     pod: PodSummary
@@ -294,7 +294,7 @@ class Usage:
 
 def _is_working(entry: BlockingPod, woken_for: set[str]) -> bool:
     """Return whether the pod ends by itself or is what the machine was woken for. A fix would interrupt its work."""
-    return entry.pod.is_task or (template_key(entry.pod) in woken_for and not entry.is_misconfigured)
+    return not entry.is_misconfigured and (entry.pod.is_task or template_key(entry.pod) in woken_for)
 
 
 def _check_budgets(

@@ -36,7 +36,7 @@ def watch_until(cluster, status):
         detail, sensors = read_views(cluster)
         (on_page,) = (line.text.partition(":")[0] for line in detail.explanation.details if line.title == "Power")
         in_row = re.findall(r"power: ([^<]+)", render("pool", "row", detail.machine, None, cluster.clock.now()))
-        assert {detail.machine.power, *in_row} == {on_page}
+        assert {detail.machine.power.replace("no node", "not in the cluster"), *in_row} == {on_page}
         yield sensors
         if detail.machine.status == status:
             return
