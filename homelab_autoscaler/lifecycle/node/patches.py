@@ -65,7 +65,7 @@ def labels_and_provider_id_patch(node: CoreNode, slot: Node, group: Group | None
 def pool_change_patch(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:
     """Return a patch that replaces the label and removes the taints of the pool that the slot has left.
 
-    The label is the only evidence of the move, so this patch must precede any other that sets it.
+    The label is the only evidence of the move, so no other patch may replace it.
     """
     previous, record = node.metadata.labels.get(names.LABEL_GROUP), RememberedNode.read(slot)
     if group is None or previous in {None, group.name} or foreign_namespace(node, slot):
@@ -410,7 +410,8 @@ def _slot_metadata(node: CoreNode, slot: Node, group: Group | None) -> JsonObjec
     """Return the changes for the configured labels and annotations, and for the labels that name the slot and pool."""
     if foreign_namespace(node, slot):
         return {}
-    own = {names.LABEL_GROUP: slot.group, names.LABEL_NODE: slot.name, names.LABEL_NAMESPACE: slot.namespace}
+    pool = node.metadata.labels.get(names.LABEL_GROUP, slot.group)  # Only `pool_change_patch` replaces this label.
+    own = {names.LABEL_GROUP: pool, names.LABEL_NODE: slot.name, names.LABEL_NAMESPACE: slot.namespace}
     changes = metadata_changes(node, slot, group)
     missing = {key: value for key, value in own.items() if node.metadata.labels.get(key) != value}
     return _without_empty(changes | {"labels": changes.get("labels", {}) | missing})

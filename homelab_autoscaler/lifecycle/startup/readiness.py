@@ -231,7 +231,7 @@ def _label_node(
             )
             or node
         )
-    # The node works without these, so a policy that denies them must not fail the startup.
+    # A policy that denies these must not fail the startup. The node memory controller reports and retries them.
     for build in (on_demand_taint_patch, pool_change_patch):
         node, _ = _patch_node(
             deps, snapshot.slot, node, build(node, snapshot.slot, snapshot.group), can_retry=can_retry

@@ -9,6 +9,7 @@ from virtual.stalling import memory_controller_stalled
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_autoscaler.doctor.state import AdmissionPolicy, AdmissionPolicyBinding
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -74,3 +75,24 @@ def test_gate_removes_the_taints_of_the_old_pool_before_it_changes_the_label(clu
         move(cluster)
         cluster.claim_and_wait_until_ready()
         assert pool_and_taints(cluster) == ("new", {"new", "own"})
+
+
+@pytest.mark.slow
+def test_taint_of_the_old_pool_is_removed_after_a_policy_denied_that_during_the_boot(cluster, claim):
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=5)
+    nodes = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["nodes"]}
+    rule = {"expression": "object.spec.taints.exists(t, t.key == 'old')", "message": "the taint must stay"}
+    for kind, spec in {
+        AdmissionPolicy: {"matchConstraints": {"resourceRules": [nodes]}, "validations": [rule]},
+        AdmissionPolicyBinding: {"policyName": "taint", "validationActions": ["Deny"]},
+    }.items():
+        cluster.client.create_json(kind, {"metadata": {"name": "taint"}, "spec": spec}, None)
+
+    move(cluster)
+    cluster.claim_and_wait_until_ready()
+    cluster.run(60)
+    assert "the taint must stay" in cluster.condition(cluster.get(Node, "m"), "RequestDenied").message
+
+    cluster.client.delete(AdmissionPolicyBinding, "taint")
+    cluster.until("the Node has moved", lambda: pool_and_taints(cluster) == ("new", {"new", "own"}), within=400, step=5)
