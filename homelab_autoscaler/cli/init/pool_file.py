@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import shutil
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from pydantic import ValidationError
@@ -89,7 +91,8 @@ class PoolFile:
         """Raise UsageError if the file cannot be written, or another program has changed it."""
         if self._read() != self._saved:
             raise UsageError(f"{self.path} has changed since init read it. Nothing was saved. Run the command again.")
-        if not os.access(self.path if self.path.exists() else self.path.parent, os.W_OK):
+        is_read_only = self.path.exists() and not os.access(self.path, os.W_OK)
+        if is_read_only or not os.access(self.path.resolve().parent, os.W_OK):
             raise UsageError(f"cannot write {self.path}. Check its directory, or choose another path with --file.")
 
     def save(self) -> None:
@@ -97,7 +100,7 @@ class PoolFile:
         self.check_writable()
         text = "".join(self._documents)
         try:
-            self.path.write_bytes(text.encode())
+            _write_atomically(self.path.resolve(), text.encode())
         except OSError as error:
             raise CommandError(
                 f"cannot write {self.path}: {error.strerror}. Choose another path with --file."
@@ -116,3 +119,20 @@ class PoolFile:
             for body in parse_document(text)
             if body["kind"] == kind.resource.kind and body["metadata"].get("namespace") in {None, "", self._namespace}
         }
+
+
+def _write_atomically(path: Path, data: bytes) -> None:
+    """Replace the file, so that a full disk or a crash leaves its old content. Raises OSError."""
+    temporary = path.with_name(f".{path.name}.{os.getpid()}.tmp")
+    try:
+        with temporary.open("xb") as file:
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
+        if path.exists():
+            shutil.copymode(path, temporary)
+            with suppress(OSError, AttributeError):  # The owner differs under sudo. Windows has no chown.
+                os.chown(temporary, path.stat().st_uid, path.stat().st_gid)
+        temporary.replace(path)
+    finally:
+        temporary.unlink(missing_ok=True)

@@ -1,6 +1,8 @@
 """`init` edits a user's file without losing other text or objects."""
 
 import json
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -57,6 +59,37 @@ def test_edit_by_another_program_is_not_overwritten(tmp_path):
         file.save()
 
     assert path.read_text() == "# Mine\n"
+
+
+@pytest.mark.slow
+def test_write_that_runs_out_of_space_leaves_the_old_content(tmp_path):
+    path, text = tmp_path / "pool.yaml", as_yaml([slot("a"), slot("b")])
+    path.write_text(text)
+    script = f"""
+import pathlib, resource
+from {PoolFile.__module__} import PoolFile
+file = PoolFile(pathlib.Path("pool.yaml"), "lab")
+file.remove_slot("a")
+resource.setrlimit(resource.RLIMIT_FSIZE, (10, 10))
+file.save()
+"""
+
+    done = subprocess.run([sys.executable, "-Bc", script], cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    assert "cannot write pool.yaml: File too large" in done.stderr
+    assert {entry: entry.read_text() for entry in tmp_path.iterdir()} == {path: text}
+
+
+def test_save_keeps_a_symbolic_link_and_the_permissions(tmp_path):
+    path, link = tmp_path / "pool.yaml", tmp_path / "link.yaml"
+    path.touch(mode=0o600)
+    link.symlink_to(path)
+    file = PoolFile(link, "lab")
+
+    file.append(as_yaml([slot("a")]))
+    file.save()
+
+    assert (path.read_text(), path.stat().st_mode & 0o777, link.is_symlink()) == (as_yaml([slot("a")]), 0o600, True)
 
 
 def test_file_whose_pools_are_in_another_namespace_is_rejected():
