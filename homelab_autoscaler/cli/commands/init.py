@@ -173,7 +173,7 @@ def init(
         homelab-autoscaler init nas --address 192.168.1.51 --pool storage --power wakeOnLan+ssh --apply
 
         # For GitOps: write homelab.yaml and encrypted Secrets, and apply nothing
-        homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal -o yaml > keys.yaml
+        homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal -o yaml >> keys.yaml
     """
     seconds = parse_seconds("--timeout", timeout)
     clean_up_on_signals()
