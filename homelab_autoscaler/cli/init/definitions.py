@@ -18,7 +18,7 @@ from homelab_autoscaler.install.pool import slot_with_spec
 from homelab_autoscaler.slot.freeze import find_active_freeze
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Collection, Sequence
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.init.installation import Installation
@@ -121,7 +121,7 @@ class Definitions:
             for key in keys or [names.LABEL_GROUP]:
                 self.edit_slot(slot, ("metadata", "labels", key), pool)
 
-    def save(self, pools: Iterable[str]) -> list[str]:
+    def save(self, pools: Collection[str]) -> list[str]:
         """Write the files without the remaining samples of `pools`. Return the lines to print. Raises CommandError."""
         file, lines = self.file, []
         for previous in self._previous_files.values():
@@ -137,6 +137,12 @@ class Definitions:
             previous.save()
         for name, fields in self._edits_elsewhere.items():
             self._notes.append(f"{file.path} does not define {name}. Add this to its manifest:\n{as_yaml([fields])}")
+        for slot in self.applied.values():
+            if slot.group in pools and is_sample(slot, self._installation.nodes.values()):
+                self._notes.append(
+                    f"Warning: The cluster has the sample slot {slot.name}, so pods may wait for a machine that does "
+                    f"not exist. Delete it:\n  kubectl --namespace {slot.namespace} delete slot {slot.name}"
+                )
         return lines + self._notes
 
     def _add_slot(self, slot: Node, pool: str, text: str) -> None:

@@ -174,6 +174,18 @@ def test_every_machine_gets_the_settings_of_the_sample_or_a_warning(lab):
 
 
 @pytest.mark.exhaustive
+def test_sample_that_was_applied_with_kubectl_is_reported_with_the_command_that_deletes_it(lab):
+    lab.file.write_text((ROOT / "examples/ollama/pool.yaml").read_text().replace("ollama", lab.pool))
+    lab.cluster.kubectl("apply", "-f", str(lab.file))
+
+    output = lab.init(lab.machine("m"), *plug_flags(f"{lab.pool}.invalid")).stdout
+
+    assert lab.names(Node) == {f"{lab.pool}-1"}
+    lab.cluster.shell(re.search(r"Delete it:\n(.+)", output)[1])
+    assert lab.names(Node) == set()
+
+
+@pytest.mark.exhaustive
 def test_host_keeps_the_edits_of_its_sample_and_its_dependents(lab):
     text = (ROOT / "examples/hypervisor/pool.yaml").read_text()
     lab.file.write_text(text.replace("    readiness:", "    aliases: [pve.lan, pve.example.com]\n    readiness:"))
