@@ -5,7 +5,6 @@ Every step can be repeated. After a failure or Ctrl-C, the same command continue
 
 from __future__ import annotations
 
-import argparse
 import contextlib
 import http.client
 import json
@@ -19,10 +18,14 @@ import time
 import urllib.error
 import urllib.request
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from cluster import SLOTS, Cluster, CommandError, output_of
 from image.build import ENGINES, ROOT, check_platform, parse_platforms, project_version, run, working_engine
-from publish import NAME, build_all, parse_registry, push_image
+from publish import NAME, build_all, image_parser, parse_registry, push_image
+
+if TYPE_CHECKING:
+    import argparse
 
 NAMESPACE = f"{NAME}-system"
 CHART = ROOT / "charts" / NAME
@@ -311,12 +314,7 @@ def install_cli() -> str:
 
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     """Return the options and the flags for the engine. Exit if one is invalid."""
-    parser = argparse.ArgumentParser(description=__doc__, epilog="Other flags go to the engine.", allow_abbrev=False)
-    parser.add_argument("--registry", default="", help="host and optional path, for example registry.example/me")
-    parser.add_argument("--engine", choices=ENGINES)
-    parser.add_argument("--platform", default="", help="for example linux/amd64,linux/arm64; default: the nodes'")
-    parser.add_argument("--insecure", action="store_true", help="the registry uses HTTP instead of HTTPS")
-    options, flags = parser.parse_known_args()
+    options, flags = image_parser(__doc__).parse_known_args()
     options.platforms = parse_platforms(options.platform)
     options.registry = parse_registry(options.registry, "install")
     try:

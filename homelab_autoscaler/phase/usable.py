@@ -38,8 +38,7 @@ _MAX_QUOTED_LENGTH: Final = 128
 
 def observed_power(node: CoreNode | None) -> PowerState:
     """Return ON if the node's Ready condition is True, and OFF otherwise or if there is no node."""
-    ready = node.condition("Ready") if node else None
-    return PowerState.ON if ready and ready.status == "True" else PowerState.OFF
+    return PowerState.ON if node and node.is_ready else PowerState.OFF
 
 
 def is_cordoned_by_operator(node: CoreNode) -> bool:

@@ -126,8 +126,7 @@ class NodeProtection:
 
 def _can_run_manager(node: CoreNode) -> bool:
     """Return whether the manager's pod fits the node, given the default Deployment's affinity and toleration."""
-    ready = node.condition("Ready")
-    if ready is None or ready.status != "True":
+    if not node.is_ready:
         return False
     if node.spec.unschedulable or any(key in node.metadata.labels for key in names.POOL_NODE_LABELS):
         return False

@@ -83,6 +83,12 @@ class CoreNode(KubeObject):
         return next((entry for entry in self.status.conditions if entry.type == condition_type), None)
 
     @property
+    def is_ready(self) -> bool:
+        """Whether the Ready condition is True. It can be outdated, for example directly after a power-off."""
+        ready = self.condition("Ready")
+        return ready is not None and ready.status == "True"
+
+    @property
     def status_unknown(self) -> bool:
         """Whether the node lifecycle controller set Ready to Unknown because the kubelet's heartbeat is missing."""
         ready = self.condition("Ready")

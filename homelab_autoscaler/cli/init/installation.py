@@ -31,10 +31,15 @@ from homelab_autoscaler.runtime import (
 from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator
 
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.cli.cluster import Cluster
+
+
+def rejection_reason(node: CoreNode, operator_nodes: Collection[str]) -> str:
+    """Return why `init` cannot add a node that has no slot, as a phrase after "it", or ""."""
+    return exclusion_reason(node, operator_nodes) or ("" if node.is_ready else "is not Ready")
 
 
 class Installation:
@@ -95,12 +100,11 @@ class Installation:
         for slot in self.slots:
             if slot.spec.kubernetes_node_name == node.name:
                 return f"already has a slot in namespace {slot.namespace}"
-        return exclusion_reason(node, self.operator_nodes) or ("" if self.is_ready(node.name) else "is not Ready")
+        return rejection_reason(node, self.operator_nodes)
 
     def is_ready(self, node_name: str) -> bool:
         """Return whether the node was Ready when it was read."""
-        ready = self.nodes[node_name].condition("Ready") if node_name in self.nodes else None
-        return ready is not None and ready.status == "True"
+        return node_name in self.nodes and self.nodes[node_name].is_ready
 
     def needs_keeping_on(self, slot: Node) -> bool:
         """Return whether a new slot's machine is running and could be powered off."""

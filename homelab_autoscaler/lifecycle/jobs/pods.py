@@ -326,8 +326,7 @@ class JobPodInspector:
     def _is_node_ready(self, node_name: str) -> bool:
         """Return whether the Node is Ready, so that its kubelet's pod statuses can be trusted."""
         node = get_or_none(self._client, CoreNode, node_name)
-        ready = node.condition("Ready") if node else None
-        return ready is not None and ready.status == "True"
+        return node is not None and node.is_ready
 
 
 def _has_started(pod: Pod) -> bool:

@@ -211,8 +211,7 @@ class PodEvictor:
         remaining, incomplete = self.remaining_pods(
             node.name, lambda pod: needs_ejection(pod) and not keep(pod), resume=True
         )
-        ready = node.condition("Ready")
-        may_force = ready is not None and ready.status == "True"
+        may_force = node.is_ready
         now = self._clock.now()
         deletions: list[tuple[Pod, int]] = []  # Each pod with its grace period in seconds.
         for pod in remaining:

@@ -48,11 +48,11 @@ def is_prepared(machine):
 
 
 def test_each_failure_has_its_own_message_and_the_same_command_continues(lab, machine, init):
-    unknown_user, no_sudo = [(LOGIN, "nobody@pc"), ("Try again", "")], [(LOGIN, "guest@pc"), SUDO, ("Try again", "n")]
+    unknown_user, no_sudo = [(LOGIN, "unknown@pc"), ("Try again", "")], [(LOGIN, "guest@pc"), SUDO, ("Try again", "n")]
 
     screen = init(("Run it on", ""), *unknown_user, *no_sudo, ("Press Enter", ""))
 
-    assert "as nobody@pc: ssh could not log in" in screen
+    assert "as unknown@pc: ssh could not log in" in screen
     assert "as guest@pc: sudo refused" in screen
     assert not is_prepared(machine)
     written = lab.file.read_text()

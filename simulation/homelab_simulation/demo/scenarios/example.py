@@ -141,24 +141,22 @@ def _power_cut(demo: ExamplePlayer) -> None:
     demo.step("The power fails while the machines are running. The UPS is on battery")
     demo.ups.set("OB DISCHRG", 95)
     delays = {machine: ups.shed_after.total_seconds() for machine, ups in by_machine.items()}
-    for machine in sorted(delays, key=delays.__getitem__):
-        demo.step(f"After {format_age(delays[machine])} on battery, the operator powers off {machine}")
-        demo.wait_until_off(machine, after=delays[machine])
-    _check_order(demo, "off", delays)
+    _wait_in_order(demo, "off", "battery", delays)
     demo.step("The machines stay off while the power cut lasts")
     demo.pause(creation_backoff(0).total_seconds() * demo.speed_up)  # No time factor shortens the wait between claims.
     demo.step("The power is back, and the battery recharges")
     demo.ups.set("OL", 100)
     delays = {machine: ups.resume_after.total_seconds() for machine, ups in by_machine.items()}
-    for machine in sorted(delays, key=delays.__getitem__):
-        demo.step(f"After {format_age(delays[machine])} on mains power, the operator powers on {machine}")
-        demo.wait_until_on(machine, after=delays[machine])
-    _check_order(demo, "on", delays)
+    _wait_in_order(demo, "on", "mains power", delays)
     demo.step("All machines are running again")
 
 
-def _check_order(demo: ExamplePlayer, command: str, delays: dict[str, float]) -> None:
-    """Raise CommandError if a machine received the command before one with a shorter delay."""
+def _wait_in_order(demo: ExamplePlayer, command: str, supply: str, delays: dict[str, float]) -> None:
+    """Wait until each machine is powered "on" or "off". Raise CommandError unless shorter delays came first."""
+    wait = demo.wait_until_on if command == "on" else demo.wait_until_off
+    for machine in sorted(delays, key=delays.__getitem__):
+        demo.step(f"After {format_age(delays[machine])} on {supply}, the operator powers {command} {machine}")
+        wait(machine, after=delays[machine])
     machines = [machine for machine in demo.received(command) if machine in delays]
     for first, second in pairwise(machines):
         if (delays[first] - delays[second]) / demo.speed_up > _ORDER_MARGIN:
