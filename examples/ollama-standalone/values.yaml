@@ -1,5 +1,5 @@
-# Values for the operator's chart. See docs/use-cases/ollama-standalone.md.
+# Values for the operator's chart, if you keep them in Git. See docs/use-cases/ollama-standalone.md.
 wakeOnLan:
   enabled: true
 probes:
-  allowed: [192.0.2.71]  # your GPU machine
+  allowed: [192.0.2.71]  # your GPU machine, and every address that is already allowed

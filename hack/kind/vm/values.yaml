@@ -3,4 +3,4 @@ extraArgs:
   - --flapping-limit=100
   - --activity-interval=20
 probes:
-  allowed: [10.89.0.200]  # the guest
+  allowed: [other.invalid]  # test_nas.py adds the guest, and checks that this entry is kept

@@ -16,6 +16,7 @@ from environments.guest import boot_id, qemu_state
 from environments.machines import set_power_manually
 from environments.pool import SECRETS
 from environments.workload import NAMESPACE
+from installed.cluster import ROOT
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
@@ -23,7 +24,7 @@ from homelab_autoscaler.slot.activity_record import ActivityRecord
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(0)]
 
-EXAMPLE = Path(__file__).parents[3] / "examples/nas"
+EXAMPLE = ROOT / "examples/nas"
 RESTIC_IMAGE = "localhost/homelab-e2e-restic:e2e"  # From hack/kind/vm/restic.sh.
 REPOSITORY = "/var/tmp/e2e-restic"
 
@@ -107,8 +108,10 @@ def test_nas_wakes_for_a_backup_and_stays_on_during_a_copy(address, nas, empty_p
     def wait_until_off():
         cluster.until("the NAS is off", lambda: pool.phase(nas) == "off" and qemu_state() == "shutdown")
 
-    assert f"probes.allowed={{{address},192.0.2.1}}" in installation.command("init", "192.0.2.1", code=1)
     flags = (f"--address={address}", "--pool=storage", f"--file={file}", "--power=wakeOnLan+ssh", "--apply")
+    (upgrade,) = re.findall(r"helm upgrade .*", installation.command("init", nas.name, *flags, code=1))
+    assert f"probes.allowed={{other.invalid,{address}}}" in upgrade
+    subprocess.run(shlex.split(upgrade), cwd=ROOT, check=True)
     (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", installation.command("init", nas.name, *flags))
     assert nas.run(block) == "Setup complete.\n"
     boot = boot_id(nas)
