@@ -175,11 +175,15 @@ def test_every_machine_gets_the_settings_of_the_sample_or_a_warning(lab):
 
 @pytest.mark.exhaustive
 def test_sample_that_was_applied_with_kubectl_is_reported_with_the_command_that_deletes_it(lab):
-    lab.file.write_text((ROOT / "examples/ollama/pool.yaml").read_text().replace("ollama", lab.pool))
+    example = (ROOT / "examples/ollama/pool.yaml").read_text().replace("ollama", lab.pool)
+    flags = [lab.machine("m"), *plug_flags(f"{lab.pool}.invalid")]
+    lab.file.write_text(example)
     lab.cluster.kubectl("apply", "-f", str(lab.file))
 
-    output = lab.init(lab.machine("m"), *plug_flags(f"{lab.pool}.invalid")).stdout
+    output = lab.init(*flags).stdout
+    lab.file.write_text(example.replace("192.0.2.", "127.0.83."))
 
+    assert "Delete it" not in lab.init(*flags).stdout, "the file now describes a real machine"
     assert lab.names(Node) == {f"{lab.pool}-1"}
     lab.cluster.shell(re.search(r"Delete it:\n(.+)", output)[1])
     assert lab.names(Node) == set()
