@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 
 from cluster import SLOTS, Cluster, CommandError, output_of
 from image.build import ENGINES, ROOT, check_platform, parse_platforms, project_version, run, working_engine
-from publish import NAME, build_all, image_parser, parse_registry, push_image
+from publish import NAME, build_all, create_argument_parser, parse_registry, push_image
 
 if TYPE_CHECKING:
     import argparse
@@ -314,7 +314,7 @@ def install_cli() -> str:
 
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     """Return the options and the flags for the engine. Exit if one is invalid."""
-    options, flags = image_parser(__doc__).parse_known_args()
+    options, flags = create_argument_parser(__doc__).parse_known_args()
     options.platforms = parse_platforms(options.platform)
     options.registry = parse_registry(options.registry, "install")
     try:

@@ -133,7 +133,7 @@ def parse_registry(value: str, target: str) -> str:
     return registry
 
 
-def image_parser(summary: str) -> argparse.ArgumentParser:
+def create_argument_parser(summary: str) -> argparse.ArgumentParser:
     """Return a parser with the options for building and pushing the image."""
     parser = argparse.ArgumentParser(description=summary, epilog="Other flags go to the engine.", allow_abbrev=False)
     parser.add_argument("--registry", default="", help="host and optional path, for example registry.example/me")
@@ -145,7 +145,7 @@ def image_parser(summary: str) -> argparse.ArgumentParser:
 
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     """Return the options and the flags for the engine. Exit if a problem would otherwise appear after the build."""
-    parser = image_parser(__doc__)
+    parser = create_argument_parser(__doc__)
     parser.add_argument("--sign", metavar="KEY", help='path of a cosign private key, or "keyless"')
     parser.add_argument("--folder", type=Path, default=ROOT / "dist", help="directory for the charts")
     options, flags = parser.parse_known_args()

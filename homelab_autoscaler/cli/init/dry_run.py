@@ -10,7 +10,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
 from homelab_api.v2alpha1.demand import WakeFor
-from homelab_autoscaler.cli.init.installation import rejection_reason
+from homelab_autoscaler.cli.init.installation import why_not_addable
 from homelab_autoscaler.cli.init.preview import describe_longhorn, predict_usage
 from homelab_autoscaler.cli.init.watts import check_watts_names, estimate_watts
 from homelab_autoscaler.demand.cluster import VIEW_KINDS, ClusterView
@@ -99,7 +99,7 @@ def describe_savings(cluster: Cluster, selected: Sequence[str], watts: Mapping[s
 def _why_excluded(view: ClusterView, node: CoreNode, operator_nodes: Collection[str]) -> str:
     if slots := view.slots_for_node(node.name):
         return f"already in pool {slots[0].group}"
-    reason = rejection_reason(node, operator_nodes)
+    reason = why_not_addable(node, operator_nodes)
     return reason and f"no, it {reason}"
 
 

@@ -37,8 +37,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.cluster import Cluster
 
 
-def rejection_reason(node: CoreNode, operator_nodes: Collection[str]) -> str:
-    """Return why `init` cannot add a node that has no slot, as a phrase after "it", or ""."""
+def why_not_addable(node: CoreNode, operator_nodes: Collection[str]) -> str:
+    """Return why `init` cannot add a node that has no slot, such as "is not Ready", or "" if it can."""
     return exclusion_reason(node, operator_nodes) or ("" if node.is_ready else "is not Ready")
 
 
@@ -100,7 +100,7 @@ class Installation:
         for slot in self.slots:
             if slot.spec.kubernetes_node_name == node.name:
                 return f"already has a slot in namespace {slot.namespace}"
-        return rejection_reason(node, self.operator_nodes)
+        return why_not_addable(node, self.operator_nodes)
 
     def is_ready(self, node_name: str) -> bool:
         """Return whether the node was Ready when it was read."""

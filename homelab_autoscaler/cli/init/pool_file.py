@@ -122,7 +122,7 @@ class PoolFile:
 
 
 def _write_atomically(path: Path, data: bytes) -> None:
-    """Replace the file, so that a full disk or a crash leaves its old content. Raises OSError."""
+    """Replace the file in one step, so that a full disk or a crash leaves its old content. Raises OSError."""
     temporary = path.with_name(f".{path.name}.{os.getpid()}.tmp")
     try:
         with temporary.open("xb") as file:
@@ -131,7 +131,8 @@ def _write_atomically(path: Path, data: bytes) -> None:
             os.fsync(file.fileno())
         if path.exists():
             shutil.copymode(path, temporary)
-            with suppress(OSError, AttributeError):  # The owner differs under sudo. Windows has no chown.
+            # Under sudo, keep the file's owner. Other users may lack the permission, and Windows has no chown.
+            with suppress(OSError, AttributeError):
                 os.chown(temporary, path.stat().st_uid, path.stat().st_gid)
         temporary.replace(path)
     finally:

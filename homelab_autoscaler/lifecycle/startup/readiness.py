@@ -231,7 +231,7 @@ def _label_node(
             )
             or node
         )
-    # A policy that denies these must not fail the startup. The node memory controller reports and retries them.
+    # A denial of these patches must not fail the startup. `NodeMemoryReconciler` reports it and retries.
     for build in (on_demand_taint_patch, pool_change_patch):
         node, _ = _patch_node(
             deps, snapshot.slot, node, build(node, snapshot.slot, snapshot.group), can_retry=can_retry

@@ -78,7 +78,7 @@ def test_gate_removes_the_taints_of_the_old_pool_before_it_changes_the_label(clu
 
 
 @pytest.mark.slow
-def test_taint_of_the_old_pool_is_removed_after_a_policy_denied_that_during_the_boot(cluster, claim):
+def test_denied_removal_of_the_old_pools_taint_is_reported_and_retried_after_the_boot(cluster, claim):
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=5)
     nodes = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["nodes"]}

@@ -152,7 +152,7 @@ def _power_cut(demo: ExamplePlayer) -> None:
 
 
 def _wait_in_order(demo: ExamplePlayer, command: str, supply: str, delays: dict[str, float]) -> None:
-    """Wait until each machine is powered "on" or "off". Raise CommandError unless shorter delays came first."""
+    """Wait until each machine is powered "on" or "off". Raise CommandError if the order differs from the delays."""
     wait = demo.wait_until_on if command == "on" else demo.wait_until_off
     for machine in sorted(delays, key=delays.__getitem__):
         demo.step(f"After {format_age(delays[machine])} on {supply}, the operator powers {command} {machine}")
