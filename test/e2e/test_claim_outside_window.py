@@ -6,13 +6,15 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from homelab_autoscaler.util.local_time import format_local
+
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
-    opens = datetime.now(UTC) + timedelta(days=3)
+    opens = datetime.now(UTC).replace(hour=9, minute=0) + timedelta(days=3)
     hours = {"windows": [{"days": [f"{opens:%a}".lower()], "from": "09:00", "to": "10:00"}]}
     office = {
         "apiVersion": "5spot.finos.org/v1beta1",
@@ -22,7 +24,7 @@ def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandb
     }
     lab.apply(office)
 
-    closed = f'schedule "office" is outside its window; the next window opens {opens:%Y-%m-%d}T09:00:00Z'
+    closed = f'schedule "office" is outside its window; the next window opens {format_local(opens)}'
     rejected = lab.cli("claim", "rack-1", check=False)
     assert rejected.returncode == 1
     assert f"cannot claim rack-1: {closed}. Use --force to claim it anyway." in rejected.stderr

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+
 import pytest
+
+from homelab_autoscaler.util.local_time import format_local
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -65,7 +69,7 @@ def test_claiming_again_keeps_the_claim_and_sets_or_removes_its_expiry(lab, clai
     expires_at = lab.get("nodeclaim", claimed)["spec"]["expiresAt"]
     assert expires_at in lab.kubectl("get", "nodeclaims").stdout
     status = " ".join(lab.cli("status").stdout.split())
-    assert f"requested by a user until {expires_at}" in status
+    assert f"requested by a user until {format_local(datetime.fromisoformat(expires_at))}" in status
     rejected = lab.cli("claim", "rack-1", "--for", "2h", "--until", "18:00", check=False)
     assert rejected.returncode == 2
     assert "cannot be used together" in rejected.stderr

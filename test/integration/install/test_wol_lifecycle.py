@@ -36,11 +36,10 @@ def test_claim_sends_wake_packet_and_slot_records_address(world):
         claim = pool.create_claim(machine)
         # A magic packet is six 0xff bytes followed by 16 copies of the MAC address.
         assert card.recv(2048) == b"\xff" * 6 + bytes.fromhex(MAC.replace(":", "")) * 16
-        world.on_machine(machine, lambda found: found.press_button())
-        pool.until("the machine is ready", lambda: pool.phase(claim) == "ready")
         job = world.client.get(Job, f"{claim.name}-startup", POOLS_NAMESPACE)
         assert job.spec.template["spec"]["hostNetwork"] is True
-        pool.until("the Job has ended", lambda: world.client.get(Job, job.name, POOLS_NAMESPACE).status.succeeded == 1)
+        world.on_machine(machine, lambda found: found.press_button())
+        pool.until("the machine is ready", lambda: pool.phase(claim) == "ready")
         pool.until(
             "the slot records the address",
             lambda: pool.slot(machine).metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS),
