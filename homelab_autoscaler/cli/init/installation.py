@@ -204,9 +204,11 @@ class Installation:
     def describe_helm_upgrade(self, value: str) -> str:
         """Return the instruction that sets a Helm value, which is written as `NAME=VALUE`."""
         where = "" if CHART.startswith("oci://") else " in the repository"
+        # Helm's --wait would also wait for the agent's pods on machines that are off.
         return (
             f"With Helm, run this{where}:\n  helm upgrade homelab-autoscaler {CHART} "
-            f"--namespace {self.operator_namespace} --reuse-values --set {value} --wait"
+            f"--namespace {self.operator_namespace} --reuse-values --set {value} &&\n"
+            f"  kubectl --namespace {self.operator_namespace} rollout status deployment/homelab-autoscaler"
         )
 
     def allowed_probes(self) -> list[str]:

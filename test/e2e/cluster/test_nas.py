@@ -109,9 +109,10 @@ def test_nas_wakes_for_a_backup_and_stays_on_during_a_copy(address, nas, empty_p
         cluster.until("the NAS is off", lambda: pool.phase(nas) == "off" and qemu_state() == "shutdown")
 
     flags = (f"--address={address}", "--pool=storage", f"--file={file}", "--power=wakeOnLan+ssh", "--apply")
-    (upgrade,) = re.findall(r"helm upgrade .*", installation.command("init", nas.name, *flags, code=1))
+    (upgrade,) = re.findall(r"helm upgrade .*\n.*", installation.command("init", nas.name, *flags, code=1))
     assert f"probes.allowed={{other.invalid,{address}}}" in upgrade
-    subprocess.run(shlex.split(upgrade), cwd=ROOT, check=True)
+    subprocess.run(["sh", "-c", upgrade], cwd=ROOT, check=True)
+    cluster.until("the new operator is the leader", installation.leader)
     (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", installation.command("init", nas.name, *flags))
     assert nas.run(block) == "Setup complete.\n"
     boot = boot_id(nas)
