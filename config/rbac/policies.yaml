@@ -503,15 +503,16 @@ spec:
       && variables.annotations.all(key, !(key in variables.newAnnotations) && (key.startsWith(''infra.homecluster.dev/'')
       || key.startsWith(''5spot.finos.org/''))) && variables.addedTaints.size() == 0 && variables.removedTaints.all(key,
       (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'')) || key in [''ToBeDeletedByClusterAutoscaler'',
-      ''DeletionCandidateOfClusterAutoscaler''] || ''5spot.finos.org/applied-taints'' in variables.oldAnnotations
-      && variables.oldAnnotations[''5spot.finos.org/applied-taints''].contains(''"'' + key + ''"'')) && ((has(variables.old.spec.unschedulable)
-      ? variables.old.spec.unschedulable : false) == (has(variables.new.spec.unschedulable) ? variables.new.spec.unschedulable
-      : false) || (has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) && (''infra.homecluster.dev/cordoned-by''
-      in variables.oldAnnotations || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler'')))
-      && ((has(variables.new.status.conditions) ? variables.new.status.conditions : []) == (has(variables.old.status.conditions)
-      ? variables.old.status.conditions : []) || (has(variables.old.status.conditions) ? variables.old.status.conditions
-      : []).exists(c, c.type == ''Suspended'' && c.status != ''False'') && !(has(variables.new.status.conditions)
-      ? variables.new.status.conditions : []).exists(c, c.type == ''Suspended'' && c.status != ''False'')))'
+      ''DeletionCandidateOfClusterAutoscaler'', ''startup-taint.cluster-autoscaler.kubernetes.io/homelab-autoscaler'']
+      || ''5spot.finos.org/applied-taints'' in variables.oldAnnotations && variables.oldAnnotations[''5spot.finos.org/applied-taints''].contains(''"''
+      + key + ''"'')) && ((has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) ==
+      (has(variables.new.spec.unschedulable) ? variables.new.spec.unschedulable : false) || (has(variables.old.spec.unschedulable)
+      ? variables.old.spec.unschedulable : false) && (''infra.homecluster.dev/cordoned-by'' in variables.oldAnnotations
+      || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler''))) && ((has(variables.new.status.conditions)
+      ? variables.new.status.conditions : []) == (has(variables.old.status.conditions) ? variables.old.status.conditions
+      : []) || (has(variables.old.status.conditions) ? variables.old.status.conditions : []).exists(c, c.type ==
+      ''Suspended'' && c.status != ''False'') && !(has(variables.new.status.conditions) ? variables.new.status.conditions
+      : []).exists(c, c.type == ''Suspended'' && c.status != ''False'')))'
     message: the node is protected, so the operator can only remove its own changes. See the Helm values under nodes
     reason: Forbidden
   - expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-cluster-autoscaler'')

@@ -50,6 +50,7 @@ USER_KEYS = frozenset(
         "TAINT_DRAINING",
         "TAINT_RECLAIMED",
         "TAINT_RETURNING",
+        "TAINT_STARTUP",
         "TAINT_ON_DEMAND",
     }
 )

@@ -23,6 +23,7 @@ from homelab_autoscaler.lifecycle.node.memory import (
     slot_node,
 )
 from homelab_autoscaler.lifecycle.node.patches import drift_patch, on_demand_taint_patch, pool_change_patch
+from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patch
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.client import TokenBucket
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _DRIFT_BURST: Final = 10
 _DRIFT_INTERVAL_SECONDS: Final = 30
@@ -62,6 +64,11 @@ class NodeMemoryReconciler:
         was_marked = not is_starting and mark_pool_member(writer, snapshot, deps.protection.own_node)
         if was_marked or deps.protection_reason(snapshot):
             return Result()
+        if node is not None and (patch := startup_taint_patch(snapshot, node)):
+            patched, error = deps.node_writer.try_apply(node, patch)
+            if error is None:  # A denied taint must not block the patches below.
+                report_applied(deps.recorder, snapshot.slot, node, patched)
+                return Result()
         if node is not None and (patch := restore_patch(snapshot)):
             deps.node_writer.apply(node, patch)
         else:
@@ -75,10 +82,17 @@ class NodeMemoryReconciler:
                 if not self._drift_limits.setdefault(request, limit).try_take():
                     return Result(requeue_after=_DRIFT_INTERVAL_SECONDS)
                 report_applied(deps.recorder, snapshot.slot, node, deps.node_writer.apply(node, patch))
-        record = RememberedNode.read(snapshot.slot)
-        if record is None or record.waiting_since is None or record.waiting_since + FEATURE_WAIT <= snapshot.now:
-            return Result()
-        return Result(requeue_after=(record.waiting_since + FEATURE_WAIT - snapshot.now).total_seconds())
+        return Result(requeue_after=_seconds_until_due(snapshot))
+
+
+def _seconds_until_due(snapshot: SlotSnapshot) -> float | None:
+    """Return the time until the startup taint or the wait for the Node's features ends, or None."""
+    record, now = RememberedNode.read(snapshot.slot), snapshot.now
+    ends = (
+        startup_taint_end(snapshot.node, now) if snapshot.node else None,
+        record.waiting_since + FEATURE_WAIT if record and record.waiting_since else None,
+    )
+    return min(((end - now).total_seconds() for end in ends if end and end > now), default=None)
 
 
 def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) -> None:

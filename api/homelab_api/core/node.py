@@ -46,11 +46,12 @@ class NodeCondition(KubeModel):
 
 
 class NodeInfo(KubeModel):
-    """Machine identifiers reported by the kubelet."""
+    """The machine's identifiers and the kubelet's version, as the kubelet reports them."""
 
     system_uuid: str = Field(default="", alias="systemUUID")
     machine_id: str = Field(default="", alias="machineID")
     boot_id: str = Field(default="", alias="bootID")
+    kubelet_version: str = ""
 
 
 class NodeAddress(KubeModel):

@@ -106,7 +106,7 @@ def _update_rules() -> dict[str, str]:
     conditions = {age: or_default(f"variables.{age}.status.conditions", "[]") for age in ("old", "new")}
     applied = f"'{fivespot.ANNOTATION_APPLIED_TAINTS}'"
     is_own_taint = (
-        f"{_OWN_KEY} || key in {_AUTOSCALER_TAINTS} || {applied} in variables.oldAnnotations"
+        f"{_OWN_KEY} || key in {[*_AUTOSCALER_TAINTS, names.TAINT_STARTUP]} || {applied} in variables.oldAnnotations"
         f" && variables.oldAnnotations[{applied}].contains('\"' + key + '\"')"
     )
     is_suspended = f"c.type == '{SUSPENDED}' && c.status != 'False'"

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
 
 _LIFECYCLE_TAINTS: Final = frozenset({names.TAINT_DRAINING, names.TAINT_RECLAIMED, names.TAINT_RETURNING})
-_OWN_TAINTS: Final = _LIFECYCLE_TAINTS | {names.TAINT_ON_DEMAND}
+_OWN_TAINTS: Final = _LIFECYCLE_TAINTS | {names.TAINT_ON_DEMAND, names.TAINT_STARTUP}
 _ALWAYS_REMOVABLE: Final = {
     "labels": {names.LABEL_RECLAIM_AGENT, names.LABEL_EXCLUDE_FROM_BALANCERS},
     "annotations": {
@@ -55,7 +55,7 @@ def drain_taint_time(node: CoreNode) -> datetime | None:
 
 def labels_and_provider_id_patch(node: CoreNode, slot: Node, group: Group | None, provider_id: str) -> JsonObject:
     """Return a patch that applies the slot's labels and annotations and, if the Node has none, a providerID."""
-    patch = _without_empty({"metadata": _slot_metadata(node, slot, group)})
+    patch = _without_empty({"metadata": slot_metadata(node, slot, group)})
     # A providerID is immutable. If the Node has the `uninitialized` taint, a cloud controller will set it.
     if not node.spec.provider_id and all(taint.key != names.TAINT_UNINITIALIZED for taint in node.spec.taints):
         patch["spec"] = {"providerID": provider_id}
@@ -169,8 +169,8 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     """Return a patch that makes a booted Node available to its pool.
 
     It applies the configured labels, annotations and taints, and updates `scale-down-disabled` (see
-    `should_disable_scale_down` for `scheduled`). It removes the operator's own cordon, the draining and returning
-    taints, and the autoscaler's leftover cordon and deletion taints.
+    `should_disable_scale_down` for `scheduled`). It removes the operator's own cordon, the draining, returning and
+    startup taints, and the autoscaler's leftover cordon and deletion taints.
     """
     annotations = _scale_down_annotations(node, disable=should_disable_scale_down(claim, group, scheduled=scheduled))
     spec: JsonObject = {}
@@ -181,7 +181,7 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     taints = _ready_taints(node, slot, group)
     if taints != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in taints]
-    metadata = _slot_metadata(node, slot, group)
+    metadata = slot_metadata(node, slot, group)
     if annotations:
         metadata["annotations"] = metadata.get("annotations", {}) | annotations
     return _with_exclusion_removed(node, _without_empty({"metadata": metadata, "spec": spec}))
@@ -406,7 +406,7 @@ def foreign_namespace(node: CoreNode | None, slot: Node) -> str:
     return "" if namespace == slot.namespace else namespace
 
 
-def _slot_metadata(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:
+def slot_metadata(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:
     """Return the changes for the configured labels and annotations, and for the labels that name the slot and pool."""
     if foreign_namespace(node, slot):
         return {}
@@ -418,7 +418,7 @@ def _slot_metadata(node: CoreNode, slot: Node, group: Group | None) -> JsonObjec
 
 
 def _ready_taints(node: CoreNode, slot: Node, group: Group) -> list[Taint]:
-    leftover_keys = _AUTOSCALER_TAINTS | {names.TAINT_DRAINING, names.TAINT_RETURNING}
+    leftover_keys = _AUTOSCALER_TAINTS | {names.TAINT_DRAINING, names.TAINT_RETURNING, names.TAINT_STARTUP}
     kept = [taint for taint in node.spec.taints if taint.key not in leftover_keys]
     return _merge_taints(kept, configured_metadata(slot, group).taints)
 

@@ -46,6 +46,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
     ready_patch,
     undrain_patch,
 )
+from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patch
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.lifecycle.startup.overdue import can_pass_gate
@@ -232,6 +233,7 @@ def _label_node(
             or node
         )
     # A denial of these patches must not fail the startup. `NodeMemoryReconciler` reports it and retries.
+    node, _ = _patch_node(deps, snapshot.slot, node, startup_taint_patch(snapshot, node), can_retry=can_retry)
     for build in (on_demand_taint_patch, pool_change_patch):
         node, _ = _patch_node(
             deps, snapshot.slot, node, build(node, snapshot.slot, snapshot.group), can_retry=can_retry
@@ -335,8 +337,9 @@ def _open_gate(
         or power_on.current_record(replace(snapshot, node=node), deps.settings).has_resumed  # A reclaim follows.
     ):
         return retry_at, ""
-    if not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):
-        return deps.after_requeue_delay(snapshot.now), ""  # Leases are not watched.
+    taint_end = startup_taint_end(node, snapshot.now)
+    if taint_end or not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):
+        return taint_end or deps.after_requeue_delay(snapshot.now), ""  # Leases are not watched.
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
     node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
     patch = ready_patch(

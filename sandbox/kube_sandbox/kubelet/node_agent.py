@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
+KUBELET_VERSION: Final = "v1.36.2"
 _DEFAULT_CAPACITY: Final = {"cpu": "4", "memory": "16Gi", "pods": "110", "ephemeral-storage": "100Gi"}
 _HEALTHY_CONDITIONS: Final = {
     "MemoryPressure": ("KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
@@ -222,7 +223,7 @@ class NodeAgent:
                 "containerRuntimeVersion": "sandbox://1",
                 "kernelVersion": "6.1.0",
                 "kubeProxyVersion": "",
-                "kubeletVersion": "v1.36.2",
+                "kubeletVersion": KUBELET_VERSION,
                 "machineID": self.node.machine_id,
                 "operatingSystem": "linux",
                 "osImage": "sandbox machine",

@@ -22,7 +22,7 @@ NODE = {
 PRESSURE = {"type": "DiskPressure", "status": "False", "reason": "KubeletHasNoDiskPressure"}
 UNUSED_STATUS = {
     "images": [{"names": [f"registry/image-{number}"], "sizeBytes": 1} for number in range(50)],
-    "nodeInfo": {"kubeletVersion": "v1.36.2", "systemUUID": "4c4c4544-0042", "machineID": "b5c1"},
+    "nodeInfo": {"kernelVersion": "6.1.0", "systemUUID": "4c4c4544-0042", "machineID": "b5c1"},
 }
 
 
