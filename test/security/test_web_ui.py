@@ -204,7 +204,7 @@ def menu_entries(browser, machine):
     """Return the last entry of each action in a machine's menu, as (`formaction` or `href`, URL) by action."""
     page = browser.page(f"/dashboard/machines/{POOLS_NAMESPACE}/{machine}").text
     menu = re.search(r'id="menu/machine">(</div>|.*?</details>)', page, re.DOTALL)[1]
-    entries = re.findall(r'(formaction|href)="([^"?]+/(\w+)[^"]*)"', menu)
+    entries = re.findall(r'(formaction|href)="([^"?]+/([\w-]+)[^"]*)"', menu)
     return {action: (kind, unescape(url)) for kind, url, action in entries}
 
 
@@ -223,12 +223,15 @@ def press(browser, kind, url):
 @pytest.mark.parametrize(
     ("state", "offered"),
     [
-        ("off", {"operator": "claim", "owner": "reclaim", "admin": "claim"}),
-        ("claimed", {"operator": "claim release", "owner": "reclaim", "admin": "claim release"}),
-        ("closed", {"operator": "", "owner": "reclaim", "admin": "claim extend"}),
-        ("forced", {"operator": "claim release", "owner": "reclaim", "admin": "claim release extend"}),
-        ("extended", {"operator": "release", "owner": "reclaim", "admin": "release extend skip follow"}),
-        ("reclaimed", {"operator": "", "owner": "return", "admin": ""}),
+        ("off", {"operator": "claim", "owner": "reclaim", "admin": "claim keep-off"}),
+        ("claimed", {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off"}),
+        ("closed", {"operator": "", "owner": "reclaim", "admin": "claim keep-off extend"}),
+        ("forced", {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off extend"}),
+        (
+            "extended",
+            {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off extend skip follow"},
+        ),
+        ("reclaimed", {"operator": "", "owner": "return", "admin": "keep-off"}),
     ],
 )
 def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
