@@ -66,9 +66,11 @@ class NodeMemoryReconciler:
             return Result()
         if node is not None and (patch := startup_taint_patch(snapshot, node)):
             patched, error = deps.node_writer.try_apply(node, patch)
-            if error is None:  # A denied taint must not block the patches below.
+            if error is None:
                 report_applied(deps.recorder, snapshot.slot, node, patched)
                 return Result()
+            if not error.refused:  # A denied taint must not block the patches below.
+                raise error
         if node is not None and (patch := restore_patch(snapshot)):
             deps.node_writer.apply(node, patch)
         else:

@@ -33,7 +33,10 @@ def startup_taint_end(node: CoreNode, now: datetime) -> datetime | None:
 
 
 def startup_taint_patch(snapshot: SlotSnapshot, node: CoreNode) -> JsonObject:
-    """Return a patch that labels and taints the new Node of a booting machine, one that removes the taint, or {}."""
+    """Return a patch that adds or removes the startup taint, or {} if nothing has to change.
+
+    A booting machine's new Node gets the taint in the same patch as its labels. The taint is removed when it expires.
+    """
     others = [taint.to_json() for taint in node.spec.taints if taint.key != names.TAINT_STARTUP]
     if _window_end(node, snapshot.now) is None:
         return {"spec": {"taints": others}} if _has_startup_taint(node) else {}

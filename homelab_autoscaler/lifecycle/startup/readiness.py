@@ -223,7 +223,7 @@ def _must_retry_after_timeout(deps: Dependencies, snapshot: SlotSnapshot) -> boo
 def _label_node(
     deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim, *, can_retry: bool
 ) -> str:
-    """Apply the on-demand taint, labels, annotations and providerID. Return an error message, or "" on success."""
+    """Apply the operator's taints, labels, annotations and providerID. Return an error message, or "" on success."""
     if deps.protection_reason(snapshot):
         # This may end the protection.
         node = (
@@ -234,12 +234,19 @@ def _label_node(
         )
     # A denial of these patches must not fail the startup. `NodeMemoryReconciler` reports it and retries.
     node, _ = _patch_node(deps, snapshot.slot, node, startup_taint_patch(snapshot, node), can_retry=can_retry)
+    if startup_taint_end(node, snapshot.now):  # The kubelet also needs this time to see the remembered labels.
+        node = _restore_metadata(deps, snapshot, node, can_retry=can_retry)
     for build in (on_demand_taint_patch, pool_change_patch):
         node, _ = _patch_node(
             deps, snapshot.slot, node, build(node, snapshot.slot, snapshot.group), can_retry=can_retry
         )
     patch = labels_and_provider_id_patch(node, snapshot.slot, snapshot.group, claim_provider_id(claim))
     return _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)[1]
+
+
+def _restore_metadata(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode, *, can_retry: bool) -> CoreNode:
+    """Add the remembered metadata. A denial is reported, but is no reason to power the machine off."""
+    return _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)[0]
 
 
 def _patch_node(
@@ -339,9 +346,9 @@ def _open_gate(
         return retry_at, ""
     taint_end = startup_taint_end(node, snapshot.now)
     if taint_end or not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):
-        return taint_end or deps.after_requeue_delay(snapshot.now), ""  # Leases are not watched.
-    # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
-    node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
+        # No watch event reports that the taint has expired, or that the Lease was renewed.
+        return taint_end or deps.after_requeue_delay(snapshot.now), ""
+    node = _restore_metadata(deps, snapshot, node, can_retry=can_retry)
     patch = ready_patch(
         node,
         snapshot.slot,

@@ -1,14 +1,22 @@
 """A kubelet before 1.35 gets time to see the labels of its new Node before a pod can arrive."""
 
+from contextlib import nullcontext
+from dataclasses import replace
+
 import pytest
+from virtual.autoscaler import VirtualAutoscaler
+from virtual.cli import run_cli
 from virtual.cluster import VirtualCluster
 from virtual.pending_pods import create_pending_pod
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
 from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
+from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet import node_agent
 
@@ -30,13 +38,39 @@ def has_taint(cluster):
     return any(taint.key == names.TAINT_STARTUP for taint in cluster.node().spec.taints)
 
 
-def wake(cluster):
-    """Wake the machine m for a pod that selects its pool, and return as soon as the Node has that label."""
-    cluster.apply_group(wakeOnDemand={})
+def add_pool(cluster, **spec):
+    cluster.apply_group(**spec)
     for name in "mn":
         cluster.add_machine(name, boot_seconds=5, slot={"nodeCapacity": {"cpu": "4", "memory": "8Gi"}})
+
+
+def patch_node(cluster, **patch):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(patch))
+
+
+def restart_with(cluster, **options):
+    cluster.assembly = replace(cluster.assembly, **options)
+    cluster.restart()
+
+
+def wait_for_label(cluster, key):
+    cluster.until("labelled", lambda: cluster.node() and key in cluster.node().metadata.labels, step=0.25)
+
+
+def fail_next_taint_patch(cluster):
+    def fail():
+        raise ApiError("etcdserver: leader changed", status=500)
+
+    return RequestHook(
+        cluster, lambda _, path, body: "/nodes/node-m" in path and b"taints" in body, before=True, action=fail
+    )
+
+
+def wake(cluster):
+    """Wake the machine m for a pod that selects its pool, and return as soon as the Node has that label."""
+    add_pool(cluster, wakeOnDemand={})
     create_pending_pod(cluster.client, "p", nodeSelector={names.LABEL_GROUP: "pool"})
-    cluster.until("labelled", lambda: cluster.node() and names.LABEL_GROUP in cluster.node().metadata.labels, step=0.25)
+    wait_for_label(cluster, names.LABEL_GROUP)
 
 
 def node_of_pod_after(cluster, seconds):
@@ -72,11 +106,13 @@ def test_pod_does_not_wait_for_a_kubelet_with_the_fix(cluster, monkeypatch):
 
 
 @pytest.mark.slow
-def test_taint_is_removed_while_a_manual_cordon_blocks_the_gate(cluster):
+def test_failed_removal_is_retried_while_a_manual_cordon_blocks_the_gate(cluster):
     wake(cluster)
-    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
+    patch_node(cluster, spec={"unschedulable": True})
     assert has_taint(cluster)
+    failure = fail_next_taint_patch(cluster)
     cluster.run(4)
+    assert failure.triggered
     assert (has_taint(cluster), cluster.node().spec.unschedulable) == (False, True)
 
 
@@ -98,3 +134,56 @@ def test_startup_succeeds_if_the_taint_is_denied(cluster):
     cluster.operator.client.before_request(deny_taint)
     wake(cluster)
     assert (node_of_pod_after(cluster, 5), cluster.slot().status.phase) == ("node-m", "ready")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_stalled", [False, True], ids=["node memory controller", "gate"])
+def test_remembered_label_arrives_with_the_taint_even_after_a_server_error(cluster, is_stalled):
+    add_pool(cluster, wakeOnDemand={})
+    claim = cluster.claim_and_wait_until_ready()
+    patch_node(cluster, metadata={"labels": {"gpu": "yes"}})
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster), step=5)
+    failure = fail_next_taint_patch(cluster)
+
+    with memory_controller_stalled(cluster) if is_stalled else nullcontext():
+        create_pending_pod(cluster.client, "p", nodeSelector={"gpu": "yes"})
+        wait_for_label(cluster, "gpu")
+        assert failure.triggered
+        assert not node_of_pod_after(cluster, KUBELET_LAG)
+        assert node_of_pod_after(cluster, 3) == "node-m"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("command", "node"), [("reclaim m --yes", ""), ("freeze m --for 1h", "node-m")])
+def test_taint_is_removed_while_power_actions_are_blocked(cluster, command, node):
+    wake(cluster)
+    run_cli(cluster, command)
+    assert (node_of_pod_after(cluster, 4), has_taint(cluster)) == (node, False)
+
+
+@pytest.mark.slow
+def test_taint_is_removed_from_a_node_that_becomes_protected(cluster):
+    wake(cluster)
+    restart_with(cluster, allowed_nodes=("other-*",))
+    assert (node_of_pod_after(cluster, 5), has_taint(cluster)) == ("node-m", False)
+
+
+@pytest.mark.slow
+def test_taint_is_removed_after_a_dry_run(cluster):
+    wake(cluster)
+    restart_with(cluster, dry_run=True)
+    cluster.run(10)
+    assert has_taint(cluster), "a dry run does not write to Nodes"
+    restart_with(cluster, dry_run=False)
+    assert (node_of_pod_after(cluster, 5), has_taint(cluster)) == ("node-m", False)
+
+
+@pytest.mark.slow
+def test_cluster_autoscaler_requests_no_second_machine_because_of_the_taint(cluster):
+    add_pool(cluster)
+    autoscaler = VirtualAutoscaler(cluster, AutoscalerOptions(times=AutoscalerDurations(scan_interval=1)))
+    create_pending_pod(cluster.client, "p")
+    autoscaler.until("tainted", lambda: cluster.node() and has_taint(cluster), within=120)
+    autoscaler.until("scheduled", lambda: cluster.get(Pod, "p").spec.node_name)
+    assert [claim.slot_name for claim in cluster.claims()] == ["m"]
