@@ -7,16 +7,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from homelab_api import names
-from homelab_api.core.apps import Deployment
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.cli.program import program_name
-from homelab_autoscaler.install.lookup import find_operator_namespace
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.lookup import operator_flag_values
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.util.sorting import natural_key
 
@@ -107,13 +105,7 @@ class Cluster:
     def _operator_pools_namespace(self) -> str | None:
         """Return the `--namespace` flag of the operator's Deployment, or None if it is not found."""
         with suppress(KindNotServedError, ForbiddenError):
-            for deployment in self.client.list(Deployment, find_operator_namespace(self.client)).items:
-                template = deployment.spec.template
-                labels = template.metadata.labels
-                if labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in labels:
-                    for argument in (arg for container in template.spec.containers for arg in container.args):
-                        if argument.startswith("--namespace="):
-                            return argument.removeprefix("--namespace=")
+            return next(iter(operator_flag_values(self.client, "--namespace")), None)
         return None
 
     def find(self, kind: type[T], name: str) -> T:

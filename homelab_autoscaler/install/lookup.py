@@ -7,7 +7,9 @@ from typing import Final
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.core.admission import ValidatingWebhookConfiguration
+from homelab_api.core.apps import Deployment
 from homelab_autoscaler.install.permissions import WEBHOOK_CONFIGURATION
+from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.runtime import Client, ForbiddenError, NotFoundError
 
 APPLY_CRDS_HINT: Final = (
@@ -29,6 +31,22 @@ def find_operator_namespace(client: Client) -> str | None:
         return names.DEFAULT_NAMESPACE
     services = (webhook["clientConfig"].get("service") for webhook in webhooks)
     return next((service["namespace"] for service in services if service), names.DEFAULT_NAMESPACE)
+
+
+def find_operator_deployments(client: Client) -> list[Deployment]:
+    """Return the Deployments whose pods have the operator's labels. Raises ForbiddenError."""
+    return [
+        deployment
+        for deployment in client.list(Deployment, find_operator_namespace(client)).items
+        if names.LABEL_MANAGER in (labels := deployment.spec.template.metadata.labels)
+        or labels.get("app.kubernetes.io/name") == MANAGER
+    ]
+
+
+def operator_flag_values(client: Client, flag: str) -> list[str]:
+    """Return the values of one of the operator's flags, such as `--namespace`. Raises ForbiddenError."""
+    containers = (c for found in find_operator_deployments(client) for c in found.spec.template.spec.containers)
+    return [arg.partition("=")[2] for container in containers for arg in container.args if arg.startswith(f"{flag}=")]
 
 
 def find_operator_nodes(client: Client) -> set[str]:

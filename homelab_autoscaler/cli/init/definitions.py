@@ -137,15 +137,13 @@ class Definitions:
             previous.save()
         for name, fields in self._edits_elsewhere.items():
             self._notes.append(f"{file.path} does not define {name}. Add this to its manifest:\n{as_yaml([fields])}")
-        nodes = self._installation.nodes.values()
-        for slot in self.applied.values():
-            # The file may give the applied sample the addresses of a real machine.
-            if slot.group in pools and is_sample(slot, nodes) and is_sample(self.slot(slot.name), nodes):
-                self._notes.append(
-                    f"Warning: The cluster has the sample slot {slot.name}, so pods may wait for a machine that does "
-                    f"not exist. Delete it:\n  kubectl --namespace {slot.namespace} delete slot {slot.name}"
-                )
         return lines + self._notes
+
+    def applied_samples(self, pools: Collection[str]) -> list[Node]:
+        """Return the cluster's sample slots in `pools`, except those to which the file gives real addresses."""
+        nodes = self._installation.nodes.values()
+        samples = (slot for slot in self.applied.values() if slot.group in pools and is_sample(slot, nodes))
+        return [slot for slot in samples if is_sample(self.slot(slot.name), nodes)]
 
     def _add_slot(self, slot: Node, pool: str, text: str) -> None:
         sample, settings = self._find_sample(slot, pool), {}

@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 import re
-from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease
-from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.addresses import CHART, docs_link
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.doctor.cluster import is_lease_held
 from homelab_autoscaler.doctor.state import find_chart_autoscaler
-from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
+from homelab_autoscaler.install.lookup import find_operator_deployments, find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
 from homelab_autoscaler.install.power_method import PLACEHOLDER, Operation, driver_schema
+from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.runtime import (
     ApiError,
     Client,
@@ -35,6 +35,9 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.cli.cluster import Cluster
+
+_LEADER_TIMEOUT: Final = 10
+"""Seconds to wait for a new pod of the operator to acquire the Lease."""
 
 
 def why_not_addable(node: CoreNode, operator_nodes: Collection[str]) -> str:
@@ -75,16 +78,7 @@ class Installation:
                 "the operator is not installed in this cluster. Check `kubectl config current-context`. To install it, "
                 f"see {docs_link('getting-started/install.md')}. To see first what it could save, add --dry-run."
             ) from None
-        leases = client.list(
-            Lease, find_operator_namespace(client), field_selector=f"metadata.name={LEADER_LEASE}"
-        ).items
-        held = [lease for lease in leases if is_lease_held(lease, clock.now())]
-        self.operator_namespace = next((lease.namespace for lease in held or leases), names.DEFAULT_NAMESPACE)
-        if not held:
-            raise CommandError(
-                "the operator is not running. If you have just installed it, wait until its pod is ready:\n"
-                f"  kubectl --namespace {self.operator_namespace} get pods"
-            )
+        self.operator_namespace = self._wait_for_leader().namespace
         self.operator_nodes = find_operator_nodes(client)
         self.nodes = {
             node.name: node for node in sorted(client.list(CoreNode).items, key=lambda node: natural_key(node.name))
@@ -94,6 +88,20 @@ class Installation:
         self.has_autoscaler = (autoscaler is not None and autoscaler.spec.replicas != 0) or any(
             group.reports_connected_autoscaler for group in self.groups.values()
         )
+
+    def _wait_for_leader(self) -> Lease:
+        """Return the operator's Lease, or raise CommandError. Right after an upgrade, it briefly has no holder."""
+        namespace, deadline = find_operator_namespace(self.client), self.clock.monotonic() + _LEADER_TIMEOUT
+        while True:
+            leases = self.client.list(Lease, namespace, field_selector=f"metadata.name={LEADER_LEASE}").items
+            if held := [lease for lease in leases if is_lease_held(lease, self.clock.now())]:
+                return held[0]
+            if not leases or self.clock.monotonic() >= deadline:
+                raise CommandError(
+                    "the operator is not running. If you have just installed it, wait until its pod is ready:\n"
+                    f"  kubectl --namespace {namespace or names.DEFAULT_NAMESPACE} get pods"
+                )
+            self.clock.sleep(1)
 
     def unavailable_reason(self, node: CoreNode) -> str:
         """Return why a node without a slot in the pools' namespace cannot be added, as a phrase after "it", or ""."""
@@ -204,16 +212,13 @@ class Installation:
     def describe_helm_upgrade(self, value: str) -> str:
         """Return the instruction that sets a Helm value, which is written as `NAME=VALUE`."""
         where = "" if CHART.startswith("oci://") else " in the repository"
+        name = release = MANAGER
+        with suppress(ForbiddenError):
+            if found := find_operator_deployments(self.client):
+                name, release = found[0].name, found[0].metadata.annotations.get("meta.helm.sh/release-name", MANAGER)
         # Helm's --wait would also wait for the agent's pods on machines that are off.
         return (
-            f"With Helm, run this{where}:\n  helm upgrade homelab-autoscaler {CHART} "
-            f"--namespace {self.operator_namespace} --reuse-values --set {value} &&\n"
-            f"  kubectl --namespace {self.operator_namespace} rollout status deployment/homelab-autoscaler"
+            f"With Helm, run this{where}:\n  helm upgrade {release} {CHART} "
+            f"--namespace {self.operator_namespace} --reset-then-reuse-values --set {value} &&\n"
+            f"  kubectl --namespace {self.operator_namespace} rollout status deployment/{name}"
         )
-
-    def allowed_probes(self) -> list[str]:
-        """Return the Helm value `probes.allowed` of the running operator."""
-        deployments = self.client.list(Deployment, self.operator_namespace).items
-        templates = filter(None, (deployment.spec.template for deployment in deployments))
-        flags = (flag for template in templates for container in template.spec.containers for flag in container.args)
-        return [flag.partition("=")[2] for flag in flags if flag.startswith("--allowed-probe=")]

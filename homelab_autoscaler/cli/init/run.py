@@ -382,6 +382,11 @@ class Init:
         """Print what applying the file does."""
         installation, definitions, lines = self._installation, self._definitions, []
         groups = {name: group for name in sorted({slot.group for slot in slots}) if (group := definitions.group(name))}
+        lines += [
+            f"Warning: The cluster has the sample slot {slot.name}, so pods may wait for a machine that does not "
+            f"exist. Delete it:\n  kubectl --namespace {slot.namespace} delete slot {slot.name}"
+            for slot in definitions.applied_samples(groups)
+        ]
         for change in changes:
             noun = "pool" if isinstance(change.current, Group) else "slot"
             lines += [f"Changes to the {noun} {change.current.name}:", *change.differences()]

@@ -20,6 +20,7 @@ from homelab_autoscaler.cli.init.machine import Machine, probe_host
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.shares import csi_server, server_of
 from homelab_autoscaler.doctor.neighbours import CronJob
+from homelab_autoscaler.install.lookup import operator_flag_values
 from homelab_autoscaler.runtime import ApiError, Client, KindNotServedError
 from homelab_autoscaler.slot.machine_addresses import canonical_host, find_node_at_address, hosts_of
 from homelab_autoscaler.views.times import format_time_span
@@ -126,7 +127,8 @@ def _reject_node(installation: Installation, slot: Node) -> None:
 
 
 def _not_allowed(installation: Installation, host: str) -> CommandError:
-    allowed = ",".join([*installation.allowed_probes(), host])  # Helm replaces the whole list.
+    # Helm replaces the whole list.
+    allowed = ",".join([*operator_flag_values(installation.client, "--allowed-probe"), host])
     return CommandError(
         f"the operator may not probe {host}. Add it to the Helm value probes.allowed, or to the operator's flag "
         "--allowed-probe. " + installation.describe_helm_upgrade(f"'probes.allowed={{{allowed}}}'")

@@ -112,7 +112,6 @@ def test_nas_wakes_for_a_backup_and_stays_on_during_a_copy(address, nas, empty_p
     (upgrade,) = re.findall(r"helm upgrade .*\n.*", installation.command("init", nas.name, *flags, code=1))
     assert f"probes.allowed={{other.invalid,{address}}}" in upgrade
     subprocess.run(["sh", "-c", upgrade], cwd=ROOT, check=True)
-    cluster.until("the new operator is the leader", installation.leader)
     (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", installation.command("init", nas.name, *flags))
     assert nas.run(block) == "Setup complete.\n"
     boot = boot_id(nas)

@@ -5,6 +5,9 @@ import json
 import re
 import socket
 import ssl
+from contextlib import ExitStack
+from functools import cache
+from unittest.mock import Mock
 
 import asyncssh
 import pytest
@@ -22,7 +25,10 @@ from homelab_api.core import CoreNode, Pod, Secret
 from homelab_api.core.scheduling import DaemonSetManifest
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node, SlotPower
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.init.installation import Installation
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.runtime import SystemClock
 
 pytestmark = pytest.mark.timeout(400)
 
@@ -524,8 +530,13 @@ def test_incomplete_installation_is_reported_with_the_fix(tmp_path):
         lab = Lab(cluster, tmp_path)
         flags = [lab.machine("m"), "--power=wakeOnLan+ssh"]
         assert "the operator is not running" in lab.init(*flags, code=1).stderr
+        cluster.kubectl("annotate", f"deployment/{MANAGER}", "meta.helm.sh/release-name=mine", "-n", OPERATOR_NAMESPACE)
         with cluster.manager():
-            assert "--set wakeOnLan.enabled=true" in lab.init(*flags, code=1).stderr
+            assert re.search(r"helm upgrade mine .* --set wakeOnLan.enabled=true", lab.init(*flags, code=1).stderr)
+        assert "the operator is not running" in lab.init(*flags, code=1).stderr
+        with ExitStack() as stack:  # The next leader starts only while init waits for it.
+            clock = Mock(wraps=SystemClock(), sleep=cache(lambda _: stack.enter_context(cluster.manager())))
+            assert Installation(Cluster(cluster.client, clock, None), 1).operator_namespace == OPERATOR_NAMESPACE
         cluster.kubectl("delete", "crd", "nodes.infra.homecluster.dev")
         assert "the operator is not installed" in lab.init(*flags, code=1).stderr
 

@@ -10,6 +10,7 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
+from homelab_autoscaler.runtime import get_or_none
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.exhaustive]
 MAC = "52:54:00:12:34:56"
@@ -40,6 +41,12 @@ def test_claim_sends_wake_packet_and_slot_records_address(world):
         assert job.spec.template["spec"]["hostNetwork"] is True
         world.on_machine(machine, lambda found: found.press_button())
         pool.until("the machine is ready", lambda: pool.phase(claim) == "ready")
+        pool.until(
+            "the Job has succeeded or is deleted",
+            lambda: (
+                (found := get_or_none(world.client, Job, job.name, POOLS_NAMESPACE)) is None or found.status.succeeded
+            ),
+        )
         pool.until(
             "the slot records the address",
             lambda: pool.slot(machine).metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS),
