@@ -69,7 +69,7 @@ class NodeMemoryReconciler:
             if error is None:
                 report_applied(deps.recorder, snapshot.slot, node, patched)
                 return Result()
-            if not error.refused:  # A denied taint must not block the patches below.
+            if not error.refused:  # Retry, so that only a denial lets labels arrive without the taint.
                 raise error
         if node is not None and (patch := restore_patch(snapshot)):
             deps.node_writer.apply(node, patch)

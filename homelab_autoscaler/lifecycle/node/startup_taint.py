@@ -3,6 +3,8 @@
 Before Kubernetes 1.35, the kubelet checks a pod's node selector against a cached Node. If the scheduler sees a new
 label first, the pod fails permanently with the reason `NodeAffinity`.
 See https://github.com/kubernetes/kubernetes/issues/133997.
+
+Because of the prefix of the taint's key, Cluster Autoscaler treats the Node as still starting.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.lifecycle.node.patches import slot_metadata
 
@@ -23,13 +26,15 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _DURATION: Final = timedelta(seconds=3)
-"""Counts from the Node's creation time, which is rounded down to a whole second."""
+"""Counts from the taint's `timeAdded`, which is rounded down to a whole second."""
 _AFFECTED_KUBELET: Final = re.compile(r"v1\.(2\d|3[0-4])\.")
 
 
 def startup_taint_end(node: CoreNode, now: datetime) -> datetime | None:
     """Return when the Node's startup taint may be removed, or None if there is nothing to wait for."""
-    return _window_end(node, now) if _has_startup_taint(node) else None
+    added_at = next((taint.time_added for taint in node.spec.taints if taint.key == names.TAINT_STARTUP), None)
+    # A time far in the future comes from a wrong clock, and must not extend the wait.
+    return added_at + _DURATION if added_at and abs(now - added_at) < _DURATION else None
 
 
 def startup_taint_patch(snapshot: SlotSnapshot, node: CoreNode) -> JsonObject:
@@ -38,23 +43,14 @@ def startup_taint_patch(snapshot: SlotSnapshot, node: CoreNode) -> JsonObject:
     A booting machine's new Node gets the taint in the same patch as its labels. The taint is removed when it expires.
     """
     others = [taint.to_json() for taint in node.spec.taints if taint.key != names.TAINT_STARTUP]
-    if _window_end(node, snapshot.now) is None:
-        return {"spec": {"taints": others}} if _has_startup_taint(node) else {}
+    has_taint = len(others) < len(node.spec.taints)
+    if has_taint:
+        return {} if startup_taint_end(node, snapshot.now) else {"spec": {"taints": others}}
     claim = snapshot.owning_claim
     is_booting = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.BOOTING
-    if not is_booting or names.LABEL_NODE in node.metadata.labels:
+    is_labelled = names.LABEL_NODE in node.metadata.labels
+    if not is_booting or is_labelled or not _AFFECTED_KUBELET.match(node.status.node_info.kubelet_version):
         return {}
-    taints = [{"key": names.TAINT_STARTUP, "effect": "NoSchedule"}, *others]
+    added_at = format_time(snapshot.now.replace(microsecond=0))
+    taints = [{"key": names.TAINT_STARTUP, "effect": "NoSchedule", "timeAdded": added_at}, *others]
     return {"metadata": slot_metadata(node, snapshot.slot, snapshot.group), "spec": {"taints": taints}}
-
-
-def _has_startup_taint(node: CoreNode) -> bool:
-    return any(taint.key == names.TAINT_STARTUP for taint in node.spec.taints)
-
-
-def _window_end(node: CoreNode, now: datetime) -> datetime | None:
-    """Return until when a Node with an affected kubelet counts as new, or None."""
-    created_at = node.metadata.creation_timestamp
-    if created_at is None or abs(now - created_at) >= _DURATION:  # A wrong clock must not extend the wait.
-        return None
-    return created_at + _DURATION if _AFFECTED_KUBELET.match(node.status.node_info.kubelet_version) else None

@@ -234,7 +234,7 @@ def _label_node(
         )
     # A denial of these patches must not fail the startup. `NodeMemoryReconciler` reports it and retries.
     node, _ = _patch_node(deps, snapshot.slot, node, startup_taint_patch(snapshot, node), can_retry=can_retry)
-    if startup_taint_end(node, snapshot.now):  # The kubelet also needs this time to see the remembered labels.
+    if startup_taint_end(node, snapshot.now):  # The kubelet must also see remembered labels before the taint expires.
         node = _restore_metadata(deps, snapshot, node, can_retry=can_retry)
     for build in (on_demand_taint_patch, pool_change_patch):
         node, _ = _patch_node(

@@ -23,6 +23,7 @@ from kube_sandbox.kubelet import node_agent
 pytestmark = pytest.mark.faults
 
 KUBELET_LAG = 1.5
+SLOT = {"nodeLabels": {"rack": "a"}, "nodeCapacity": {"cpu": "4", "memory": "8Gi"}}
 
 
 @pytest.fixture
@@ -41,7 +42,7 @@ def has_taint(cluster):
 def add_pool(cluster, **spec):
     cluster.apply_group(**spec)
     for name in "mn":
-        cluster.add_machine(name, boot_seconds=5, slot={"nodeCapacity": {"cpu": "4", "memory": "8Gi"}})
+        cluster.add_machine(name, boot_seconds=5, slot=SLOT)
 
 
 def patch_node(cluster, **patch):
@@ -67,10 +68,10 @@ def fail_next_taint_patch(cluster):
 
 
 def wake(cluster):
-    """Wake the machine m for a pod that selects its pool, and return as soon as the Node has that label."""
+    """Wake the machine m for a pod that selects a label of its slot, and return as soon as the Node has that label."""
     add_pool(cluster, wakeOnDemand={})
-    create_pending_pod(cluster.client, "p", nodeSelector={names.LABEL_GROUP: "pool"})
-    wait_for_label(cluster, names.LABEL_GROUP)
+    create_pending_pod(cluster.client, "p", nodeSelector={"rack": "a"})
+    wait_for_label(cluster, "rack")
 
 
 def node_of_pod_after(cluster, seconds):
@@ -88,6 +89,20 @@ def test_pod_is_scheduled_only_after_the_kubelet_has_had_time_to_see_the_label(c
     assert node_of_pod_after(cluster, 3) == "node-m"
     assert (cluster.slot().status.phase, cluster.commands("n")) == ("ready", [])
     assert not has_taint(cluster)
+
+
+@pytest.mark.slow
+def test_delay_counts_from_the_label_if_the_operator_was_down_during_the_boot(cluster):
+    add_pool(cluster, wakeOnDemand={})
+    create_pending_pod(cluster.client, "p", nodeSelector={"rack": "a"})
+    cluster.until("powered on", cluster.commands)
+    cluster.kill_operator()
+    cluster.run(20)
+    cluster.start()
+    wait_for_label(cluster, "rack")
+
+    assert not node_of_pod_after(cluster, KUBELET_LAG)
+    assert node_of_pod_after(cluster, 3) == "node-m"
 
 
 @pytest.mark.slow
@@ -138,7 +153,7 @@ def test_startup_succeeds_if_the_taint_is_denied(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_stalled", [False, True], ids=["node memory controller", "gate"])
-def test_remembered_label_arrives_with_the_taint_even_after_a_server_error(cluster, is_stalled):
+def test_taint_precedes_remembered_label_even_after_a_server_error(cluster, is_stalled):
     add_pool(cluster, wakeOnDemand={})
     claim = cluster.claim_and_wait_until_ready()
     patch_node(cluster, metadata={"labels": {"gpu": "yes"}})
