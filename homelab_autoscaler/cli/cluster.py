@@ -13,7 +13,7 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.cli.program import program_name
-from homelab_autoscaler.install.lookup import operator_flag_values
+from homelab_autoscaler.install.lookup import find_operator_namespace, operator_flag_values
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.util.sorting import natural_key
@@ -105,7 +105,7 @@ class Cluster:
     def _operator_pools_namespace(self) -> str | None:
         """Return the `--namespace` flag of the operator's Deployment, or None if it is not found."""
         with suppress(KindNotServedError, ForbiddenError):
-            return next(iter(operator_flag_values(self.client, "--namespace")), None)
+            return next(operator_flag_values(self.client, find_operator_namespace(self.client), "--namespace"), None)
         return None
 
     def find(self, kind: type[T], name: str) -> T:

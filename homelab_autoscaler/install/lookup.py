@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -11,6 +11,9 @@ from homelab_api.core.apps import Deployment
 from homelab_autoscaler.install.permissions import WEBHOOK_CONFIGURATION
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.runtime import Client, ForbiddenError, NotFoundError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 APPLY_CRDS_HINT: Final = (
     "Install or upgrade the Helm chart, or run `homelab-autoscaler manifests crds | kubectl apply --server-side -f -`."
@@ -33,20 +36,14 @@ def find_operator_namespace(client: Client) -> str | None:
     return next((service["namespace"] for service in services if service), names.DEFAULT_NAMESPACE)
 
 
-def find_operator_deployments(client: Client) -> list[Deployment]:
-    """Return the Deployments whose pods have the operator's labels. Raises ForbiddenError."""
-    return [
-        deployment
-        for deployment in client.list(Deployment, find_operator_namespace(client)).items
-        if names.LABEL_MANAGER in (labels := deployment.spec.template.metadata.labels)
-        or labels.get("app.kubernetes.io/name") == MANAGER
-    ]
-
-
-def operator_flag_values(client: Client, flag: str) -> list[str]:
-    """Return the values of one of the operator's flags, such as `--namespace`. Raises ForbiddenError."""
-    containers = (c for found in find_operator_deployments(client) for c in found.spec.template.spec.containers)
-    return [arg.partition("=")[2] for container in containers for arg in container.args if arg.startswith(f"{flag}=")]
+def operator_flag_values(client: Client, operator_namespace: str | None, flag: str) -> Iterator[str]:
+    """Yield the values of a flag, such as `--namespace`, in the operator's Deployment. Raises ForbiddenError."""
+    for deployment in client.list(Deployment, operator_namespace).items:
+        template = deployment.spec.template
+        labels = template.metadata.labels
+        if labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in labels:
+            for container in template.spec.containers:
+                yield from (arg.partition("=")[2] for arg in container.args if arg.startswith(f"{flag}="))
 
 
 def find_operator_nodes(client: Client) -> set[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -14,11 +14,10 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.doctor.cluster import is_lease_held
 from homelab_autoscaler.doctor.state import find_chart_autoscaler
-from homelab_autoscaler.install.lookup import find_operator_deployments, find_operator_namespace, find_operator_nodes
+from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
 from homelab_autoscaler.install.power_method import PLACEHOLDER, Operation, driver_schema
-from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.runtime import (
     ApiError,
     Client,
@@ -37,7 +36,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.cluster import Cluster
 
 _LEADER_TIMEOUT: Final = 10
-"""Seconds to wait for a new pod of the operator to acquire the Lease."""
+"""Seconds to wait for a new pod of the operator to acquire the Lease, as after a Helm upgrade."""
 
 
 def why_not_addable(node: CoreNode, operator_nodes: Collection[str]) -> str:
@@ -90,7 +89,7 @@ class Installation:
         )
 
     def _wait_for_leader(self) -> Lease:
-        """Return the operator's Lease, or raise CommandError. Right after an upgrade, it briefly has no holder."""
+        """Return the operator's Lease once it has a holder. Raise CommandError if the operator is not running."""
         namespace, deadline = find_operator_namespace(self.client), self.clock.monotonic() + _LEADER_TIMEOUT
         while True:
             leases = self.client.list(Lease, namespace, field_selector=f"metadata.name={LEADER_LEASE}").items
@@ -212,13 +211,10 @@ class Installation:
     def describe_helm_upgrade(self, value: str) -> str:
         """Return the instruction that sets a Helm value, which is written as `NAME=VALUE`."""
         where = "" if CHART.startswith("oci://") else " in the repository"
-        name = release = MANAGER
-        with suppress(ForbiddenError):
-            if found := find_operator_deployments(self.client):
-                name, release = found[0].name, found[0].metadata.annotations.get("meta.helm.sh/release-name", MANAGER)
+        # The release is not looked up. If it is that of a parent chart, this command would replace that chart.
         # Helm's --wait would also wait for the agent's pods on machines that are off.
         return (
-            f"With Helm, run this{where}:\n  helm upgrade {release} {CHART} "
+            f"With Helm and the default names, run this{where}:\n  helm upgrade homelab-autoscaler {CHART} "
             f"--namespace {self.operator_namespace} --reset-then-reuse-values --set {value} &&\n"
-            f"  kubectl --namespace {self.operator_namespace} rollout status deployment/{name}"
+            f"  kubectl --namespace {self.operator_namespace} rollout status deployment/homelab-autoscaler"
         )

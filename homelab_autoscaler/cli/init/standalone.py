@@ -127,8 +127,8 @@ def _reject_node(installation: Installation, slot: Node) -> None:
 
 
 def _not_allowed(installation: Installation, host: str) -> CommandError:
-    # Helm replaces the whole list.
-    allowed = ",".join([*operator_flag_values(installation.client, "--allowed-probe"), host])
+    current = operator_flag_values(installation.client, installation.operator_namespace, "--allowed-probe")
+    allowed = ",".join([*current, host])  # Helm replaces the whole list.
     return CommandError(
         f"the operator may not probe {host}. Add it to the Helm value probes.allowed, or to the operator's flag "
         "--allowed-probe. " + installation.describe_helm_upgrade(f"'probes.allowed={{{allowed}}}'")

@@ -530,12 +530,12 @@ def test_incomplete_installation_is_reported_with_the_fix(tmp_path):
         lab = Lab(cluster, tmp_path)
         flags = [lab.machine("m"), "--power=wakeOnLan+ssh"]
         assert "the operator is not running" in lab.init(*flags, code=1).stderr
-        cluster.kubectl("annotate", f"deployment/{MANAGER}", "meta.helm.sh/release-name=mine", "-n", OPERATOR_NAMESPACE)
         with cluster.manager():
-            assert re.search(r"helm upgrade mine .* --set wakeOnLan.enabled=true", lab.init(*flags, code=1).stderr)
+            assert "--set wakeOnLan.enabled=true" in lab.init(*flags, code=1).stderr
         assert "the operator is not running" in lab.init(*flags, code=1).stderr
         with ExitStack() as stack:  # The next leader starts only while init waits for it.
-            clock = Mock(wraps=SystemClock(), sleep=cache(lambda _: stack.enter_context(cluster.manager())))
+            start_operator_once = cache(lambda _: stack.enter_context(cluster.manager()))
+            clock = Mock(wraps=SystemClock(), sleep=start_operator_once)
             assert Installation(Cluster(cluster.client, clock, None), 1).operator_namespace == OPERATOR_NAMESPACE
         cluster.kubectl("delete", "crd", "nodes.infra.homecluster.dev")
         assert "the operator is not installed" in lab.init(*flags, code=1).stderr
