@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 import yaml
 
 from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -97,14 +98,6 @@ def parse_document(text: str) -> list[JsonObject]:
 def nest(path: Sequence[str], value: Any) -> Any:
     """Return mappings with the keys of `path` around the value."""
     return {path[0]: nest(path[1:], value)} if path else value
-
-
-def merge(base: JsonObject, fields: JsonObject) -> JsonObject:
-    """Return `base` with `fields`. Mappings are merged, and other values are replaced."""
-    return base | {
-        key: merge(base[key], value) if isinstance(value, dict) and isinstance(base.get(key), dict) else value
-        for key, value in fields.items()
-    }
 
 
 def set_field(text: str, path: Sequence[str], value: Any) -> str | None:

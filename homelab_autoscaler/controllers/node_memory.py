@@ -59,8 +59,8 @@ class NodeMemoryReconciler:
             return Result()
         node = slot_node(snapshot)
         is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
-        # During a startup, the readiness gate adds the labels.
         writer = NodeWriter(deps.client, deps.protection.removal_reason)
+        # During a startup, the readiness gate calls `mark_pool_member`.
         was_marked = not is_starting and mark_pool_member(writer, snapshot, deps.protection.own_node)
         if was_marked or deps.protection_reason(snapshot):
             return Result()
@@ -69,7 +69,7 @@ class NodeMemoryReconciler:
             if error is None:
                 report_applied(deps.recorder, snapshot.slot, node, patched)
                 return Result()
-            if not error.refused:  # Retry, so that only a denial lets labels arrive without the taint.
+            if not error.refused:  # Retry a transient error. After a denial, add the labels without the taint.
                 raise error
         if node is not None and (patch := restore_patch(snapshot)):
             deps.node_writer.apply(node, patch)

@@ -13,9 +13,10 @@ from homelab_autoscaler.cli.init.machine import index_slots
 from homelab_autoscaler.cli.init.ownership import last_applied, patch_from_file
 from homelab_autoscaler.cli.init.pool_file import PoolFile
 from homelab_autoscaler.cli.init.samples import is_sample, use_case_settings
-from homelab_autoscaler.cli.yaml_files import as_yaml, merge, nest, parse_document
+from homelab_autoscaler.cli.yaml_files import as_yaml, nest, parse_document
 from homelab_autoscaler.install.pool import slot_with_spec
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence

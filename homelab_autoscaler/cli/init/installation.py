@@ -211,7 +211,7 @@ class Installation:
     def describe_helm_upgrade(self, value: str) -> str:
         """Return the instruction that sets a Helm value, which is written as `NAME=VALUE`."""
         where = "" if CHART.startswith("oci://") else " in the repository"
-        # The release is not looked up. If it is that of a parent chart, this command would replace that chart.
+        # Use the default release name. The actual release may be a parent chart, which this command would replace.
         # Helm's --wait would also wait for the agent's pods on machines that are off.
         return (
             f"With Helm and the default names, run this{where}:\n  helm upgrade homelab-autoscaler {CHART} "

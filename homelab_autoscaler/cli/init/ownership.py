@@ -12,9 +12,9 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.cli.yaml_files import merge
 from homelab_autoscaler.runtime import JsonPatch, PatchTestError
 from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject

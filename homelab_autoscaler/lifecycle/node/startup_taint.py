@@ -10,13 +10,16 @@ Because of the prefix of the taint's key, Cluster Autoscaler treats the Node as 
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase
+from homelab_autoscaler.lifecycle.node.memory import restore_patch
 from homelab_autoscaler.lifecycle.node.patches import slot_metadata
+from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -26,12 +29,12 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _DURATION: Final = timedelta(seconds=3)
-"""Counts from the taint's `timeAdded`, which is rounded down to a whole second."""
+"""The actual wait is two to three seconds, because the taint's `timeAdded` is rounded down."""
 _AFFECTED_KUBELET: Final = re.compile(r"v1\.(2\d|3[0-4])\.")
 
 
 def startup_taint_end(node: CoreNode, now: datetime) -> datetime | None:
-    """Return when the Node's startup taint may be removed, or None if there is nothing to wait for."""
+    """Return when the Node's startup taint expires, or None if the taint is absent or has expired."""
     added_at = next((taint.time_added for taint in node.spec.taints if taint.key == names.TAINT_STARTUP), None)
     # A time far in the future comes from a wrong clock, and must not extend the wait.
     return added_at + _DURATION if added_at and abs(now - added_at) < _DURATION else None
@@ -40,7 +43,8 @@ def startup_taint_end(node: CoreNode, now: datetime) -> datetime | None:
 def startup_taint_patch(snapshot: SlotSnapshot, node: CoreNode) -> JsonObject:
     """Return a patch that adds or removes the startup taint, or {} if nothing has to change.
 
-    A booting machine's new Node gets the taint in the same patch as its labels. The taint is removed when it expires.
+    A booting machine's new Node gets the taint in the same patch as its configured and remembered labels, so that
+    a crash cannot separate them. The taint is removed when it expires.
     """
     others = [taint.to_json() for taint in node.spec.taints if taint.key != names.TAINT_STARTUP]
     has_taint = len(others) < len(node.spec.taints)
@@ -52,5 +56,7 @@ def startup_taint_patch(snapshot: SlotSnapshot, node: CoreNode) -> JsonObject:
     if not is_booting or is_labelled or not _AFFECTED_KUBELET.match(node.status.node_info.kubelet_version):
         return {}
     added_at = format_time(snapshot.now.replace(microsecond=0))
-    taints = [{"key": names.TAINT_STARTUP, "effect": "NoSchedule", "timeAdded": added_at}, *others]
-    return {"metadata": slot_metadata(node, snapshot.slot, snapshot.group), "spec": {"taints": taints}}
+    taint = {"key": names.TAINT_STARTUP, "effect": "NoSchedule", "timeAdded": added_at}
+    configured = {"metadata": slot_metadata(node, snapshot.slot, snapshot.group), "spec": {"taints": others}}
+    patch = merge(configured, restore_patch(replace(snapshot, node=node)))
+    return patch | {"spec": {"taints": [taint, *patch["spec"]["taints"]]}}

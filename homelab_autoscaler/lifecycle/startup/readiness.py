@@ -225,7 +225,7 @@ def _label_node(
 ) -> str:
     """Apply the operator's taints, labels, annotations and providerID. Return an error message, or "" on success."""
     if deps.protection_reason(snapshot):
-        # This may end the protection.
+        # A worker label ends the protection of a node that only seems to be in the control plane.
         node = (
             mark_pool_member(
                 NodeWriter(deps.client, deps.protection.removal_reason), snapshot, deps.protection.own_node
@@ -234,19 +234,12 @@ def _label_node(
         )
     # A denial of these patches must not fail the startup. `NodeMemoryReconciler` reports it and retries.
     node, _ = _patch_node(deps, snapshot.slot, node, startup_taint_patch(snapshot, node), can_retry=can_retry)
-    if startup_taint_end(node, snapshot.now):  # The kubelet must also see remembered labels before the taint expires.
-        node = _restore_metadata(deps, snapshot, node, can_retry=can_retry)
     for build in (on_demand_taint_patch, pool_change_patch):
         node, _ = _patch_node(
             deps, snapshot.slot, node, build(node, snapshot.slot, snapshot.group), can_retry=can_retry
         )
     patch = labels_and_provider_id_patch(node, snapshot.slot, snapshot.group, claim_provider_id(claim))
     return _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)[1]
-
-
-def _restore_metadata(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode, *, can_retry: bool) -> CoreNode:
-    """Add the remembered metadata. A denial is reported, but is no reason to power the machine off."""
-    return _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)[0]
 
 
 def _patch_node(
@@ -348,7 +341,8 @@ def _open_gate(
     if taint_end or not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):
         # No watch event reports that the taint has expired, or that the Lease was renewed.
         return taint_end or deps.after_requeue_delay(snapshot.now), ""
-    node = _restore_metadata(deps, snapshot, node, can_retry=can_retry)
+    # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
+    node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
     patch = ready_patch(
         node,
         snapshot.slot,

@@ -1,7 +1,8 @@
 """A node is excluded from load balancers from its drain until it is in service again."""
 
 import pytest
-from virtual.cluster import NAMESPACE, run_sync
+from virtual.cluster import NAMESPACE
+from virtual.denials import add_node_policy
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import CoreNode, Pod
@@ -108,14 +109,7 @@ def test_reclaimed_node_is_excluded_until_it_is_in_service_again(cluster):
 @pytest.mark.parametrize("is_reclaim", [False, True])
 def test_policy_that_denies_the_label_blocks_no_shutdown_or_reclaim(cluster, is_reclaim):
     claim = boot(cluster)
-    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["nodes"]}
-    validation = {"expression": f"!('{LABEL}' in object.metadata.labels)"}
-    for plural, spec in {
-        "policies": {"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]},
-        "policybindings": {"policyName": "p", "validationActions": ["Deny"]},
-    }.items():
-        path = f"/apis/admissionregistration.k8s.io/v1/validatingadmission{plural}"
-        run_sync(cluster.plane.server.local().create(path, {"metadata": {"name": "p"}, "spec": spec}))
+    add_node_policy(cluster.client, f"!('{LABEL}' in object.metadata.labels)")
     if is_reclaim:
         cluster.client.create_json(NodeReclaim, RECLAIM, NAMESPACE)
     else:

@@ -7,6 +7,7 @@ import pytest
 from virtual.autoscaler import VirtualAutoscaler
 from virtual.cli import run_cli
 from virtual.cluster import VirtualCluster
+from virtual.denials import add_node_policy
 from virtual.pending_pods import create_pending_pod
 from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook
@@ -15,7 +16,7 @@ from virtual.stalling import memory_controller_stalled
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
+from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet import node_agent
@@ -24,6 +25,8 @@ pytestmark = pytest.mark.faults
 
 KUBELET_LAG = 1.5
 SLOT = {"nodeLabels": {"rack": "a"}, "nodeCapacity": {"cpu": "4", "memory": "8Gi"}}
+USER_TAINT = {"key": "dedicated", "effect": "NoSchedule"}
+HAS_TAINT = f"object.spec.taints.exists(t, t.key == '{names.TAINT_STARTUP}')"
 
 
 @pytest.fixture
@@ -72,6 +75,15 @@ def wake(cluster):
     add_pool(cluster, wakeOnDemand={})
     create_pending_pod(cluster.client, "p", nodeSelector={"rack": "a"})
     wait_for_label(cluster, "rack")
+
+
+def remember_label_and_taint(cluster):
+    """Leave the machine m off, with a label and a taint that a user had set on its deleted Node."""
+    add_pool(cluster, wakeOnDemand={})
+    claim = cluster.claim_and_wait_until_ready()
+    patch_node(cluster, metadata={"labels": {"gpu": "yes"}}, spec={"taints": [USER_TAINT]})
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster), step=5)
 
 
 def node_of_pod_after(cluster, seconds):
@@ -141,12 +153,19 @@ def test_taint_is_removed_if_the_claim_is_deleted(cluster):
 
 
 @pytest.mark.slow
-def test_startup_succeeds_if_the_taint_is_denied(cluster):
-    def deny_taint(_request, body):
-        if names.TAINT_STARTUP in str(body):
-            raise ForbiddenError("this taint is not allowed", status=403)
+def test_denied_removal_is_reported_and_retried_while_a_manual_cordon_blocks_the_gate(cluster):
+    wake(cluster)
+    patch_node(cluster, spec={"unschedulable": True})
+    remove_policy = add_node_policy(cluster.client, HAS_TAINT)
+    cluster.run(20)
+    assert "the node policy" in cluster.condition(cluster.slot(), "RequestDenied").message
+    remove_policy()
+    cluster.until("removed", lambda: not has_taint(cluster), within=60)
 
-    cluster.operator.client.before_request(deny_taint)
+
+@pytest.mark.slow
+def test_startup_succeeds_if_the_taint_is_denied(cluster):
+    add_node_policy(cluster.client, f"!has(object.spec.taints) || !{HAS_TAINT}")
     wake(cluster)
     assert (node_of_pod_after(cluster, 5), cluster.slot().status.phase) == ("node-m", "ready")
 
@@ -154,19 +173,29 @@ def test_startup_succeeds_if_the_taint_is_denied(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize("is_stalled", [False, True], ids=["node memory controller", "gate"])
 def test_taint_precedes_remembered_label_even_after_a_server_error(cluster, is_stalled):
-    add_pool(cluster, wakeOnDemand={})
-    claim = cluster.claim_and_wait_until_ready()
-    patch_node(cluster, metadata={"labels": {"gpu": "yes"}})
-    cluster.delete_claim(claim)
-    cluster.until("off", lambda: is_off_and_idle(cluster), step=5)
+    remember_label_and_taint(cluster)
     failure = fail_next_taint_patch(cluster)
 
     with memory_controller_stalled(cluster) if is_stalled else nullcontext():
-        create_pending_pod(cluster.client, "p", nodeSelector={"gpu": "yes"})
+        create_pending_pod(cluster.client, "p", nodeSelector={"gpu": "yes"}, tolerations=[USER_TAINT])
         wait_for_label(cluster, "gpu")
         assert failure.triggered
         assert not node_of_pod_after(cluster, KUBELET_LAG)
         assert node_of_pod_after(cluster, 3) == "node-m"
+
+
+@pytest.mark.slow
+def test_remembered_metadata_is_complete_if_the_operator_crashes_after_adding_the_taint(cluster):
+    remember_label_and_taint(cluster)
+    crash = RequestHook(cluster, lambda _, __, body: names.TAINT_STARTUP.encode() in body, kills_operator=True)
+    create_pending_pod(cluster.client, "p", nodeSelector={"gpu": "yes"}, tolerations=[USER_TAINT])
+    cluster.until("crashed", lambda: crash.triggered)
+
+    node = cluster.node()
+    assert {"gpu": "yes", "rack": "a"}.items() <= node.metadata.labels.items()
+    assert {names.TAINT_STARTUP, USER_TAINT["key"]} <= {taint.key for taint in node.spec.taints}
+    cluster.restart()
+    assert node_of_pod_after(cluster, 5) == "node-m"
 
 
 @pytest.mark.slow

@@ -2,6 +2,7 @@
 
 import pytest
 from virtual.cluster import NAMESPACE
+from virtual.denials import add_node_policy
 from virtual.pending_pods import create_pending_pod
 from virtual.queries import is_off_and_idle
 from virtual.stalling import memory_controller_stalled
@@ -9,7 +10,6 @@ from virtual.stalling import memory_controller_stalled
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.doctor.state import AdmissionPolicy, AdmissionPolicyBinding
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -81,18 +81,12 @@ def test_gate_removes_the_taints_of_the_old_pool_before_it_changes_the_label(clu
 def test_denied_removal_of_the_old_pools_taint_is_reported_and_retried_after_the_boot(cluster, claim):
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=5)
-    nodes = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["nodes"]}
-    rule = {"expression": "object.spec.taints.exists(t, t.key == 'old')", "message": "the taint must stay"}
-    for kind, spec in {
-        AdmissionPolicy: {"matchConstraints": {"resourceRules": [nodes]}, "validations": [rule]},
-        AdmissionPolicyBinding: {"policyName": "taint", "validationActions": ["Deny"]},
-    }.items():
-        cluster.client.create_json(kind, {"metadata": {"name": "taint"}, "spec": spec}, None)
+    remove_policy = add_node_policy(cluster.client, "object.spec.taints.exists(t, t.key == 'old')")
 
     move(cluster)
     cluster.claim_and_wait_until_ready()
     cluster.run(60)
-    assert "the taint must stay" in cluster.condition(cluster.get(Node, "m"), "RequestDenied").message
+    assert "the node policy" in cluster.condition(cluster.get(Node, "m"), "RequestDenied").message
 
-    cluster.client.delete(AdmissionPolicyBinding, "taint")
+    remove_policy()
     cluster.until("the Node has moved", lambda: pool_and_taints(cluster) == ("new", {"new", "own"}), within=400, step=5)

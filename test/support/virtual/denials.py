@@ -4,9 +4,16 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import orjson
+
+from homelab_autoscaler.doctor.state import AdmissionPolicy, AdmissionPolicyBinding
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_autoscaler.runtime import Client
 
 
 @dataclass(frozen=True)
@@ -87,3 +94,15 @@ class RequestDenier:
                 }
                 return response.code, orjson.dumps(body)
         return None
+
+
+def add_node_policy(client: Client, expression: str) -> Callable[[], object]:
+    """Deny each update of a Node for which the CEL expression is false. Return a function that ends the denial."""
+    nodes = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["nodes"]}
+    rule = {"expression": expression, "message": "the node policy forbids this"}
+    for kind, spec in {
+        AdmissionPolicy: {"matchConstraints": {"resourceRules": [nodes]}, "validations": [rule]},
+        AdmissionPolicyBinding: {"policyName": "nodes", "validationActions": ["Deny"]},
+    }.items():
+        client.create_json(kind, {"metadata": {"name": "nodes"}, "spec": spec}, None)
+    return lambda: client.delete(AdmissionPolicyBinding, "nodes")

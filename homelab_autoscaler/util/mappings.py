@@ -1,0 +1,13 @@
+"""Combines nested mappings."""
+
+from __future__ import annotations
+
+from typing import Any
+
+
+def merge(base: dict[str, Any], fields: dict[str, Any]) -> dict[str, Any]:
+    """Return `base` with `fields`. Mappings are merged, and other values are replaced."""
+    return base | {
+        key: merge(base[key], value) if isinstance(value, dict) and isinstance(base.get(key), dict) else value
+        for key, value in fields.items()
+    }
