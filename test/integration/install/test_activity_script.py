@@ -429,7 +429,7 @@ def test_failing_tool_is_unknown_unless_it_is_unused_or_ignored(machine):
     for daemon in ("smbd", "systemd-logind", "tgtd"):
         machine.start_named(daemon)
     for name in ("zfs", "smb", "iscsi", "inhibitors", "desktops"):
-        fix = f'Repair its service, or add "ignore-check {name}" to {CONFIG}.'
+        fix = f'If that repeats, repair its service or add "ignore-check {name}" to {CONFIG}.'
         assert machine.answer() == f"unknown: the check {name} failed. {fix}"
         machine.run(f"echo ignore-check {name} >>{CONFIG}")
     assert machine.answer() == "idle"
