@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from environments.guest import boot_id, qemu_state
+from environments.guest import boot_id, qemu_state, run_setup_script
 from environments.machines import set_power_manually
 from environments.pool import SECRETS
 from environments.workload import NAMESPACE
@@ -112,8 +112,7 @@ def test_nas_wakes_for_a_backup_and_stays_on_during_a_copy(address, nas, empty_p
     (upgrade,) = re.findall(r"helm upgrade .*\n.*", installation.command("init", nas.name, *flags, code=1))
     assert f"probes.allowed={{other.invalid,{address}}}" in upgrade
     subprocess.run(["sh", "-c", upgrade], cwd=ROOT, check=True)
-    (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", installation.command("init", nas.name, *flags))
-    assert nas.run(block) == "Setup complete.\n"
+    run_setup_script(nas, installation.command("init", nas.name, *flags))
     boot = boot_id(nas)
     installation.command("power", "test", nas.name, "--yes")
     assert boot_id(nas) != boot

@@ -14,7 +14,7 @@ import time
 from datetime import datetime
 
 import pytest
-from environments.guest import GuestBmc, boot_id, qemu_state, wake_with_pod
+from environments.guest import GuestBmc, boot_id, qemu_state, run_setup_script, wake_with_pod
 from environments.machines import GROUP, set_power_manually
 from environments.pool import GROUPS, JOBS, RECLAIMS, SECRETS
 from environments.workload import NAMESPACE
@@ -87,8 +87,7 @@ def init(pool, installation, guest, tmp_path):
         common = (f"--pool={GROUP}", "--autoscaling=wake-on-demand", f"--file={tmp_path / 'pool.yaml'}", "--apply")
         output = installation.command("init", guest.name, *common, *flags)
         if "--power=ipmi" not in flags:
-            (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", output)
-            assert guest.run(block) == "Setup complete.\n"
+            run_setup_script(guest, output)
         pool.until_ready(guest)
 
     return run

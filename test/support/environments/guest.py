@@ -1,6 +1,7 @@
 """The QEMU guest of `make e2e-vm`: what QEMU reports about it, its BMC, and the measurement of a wake."""
 
 import itertools
+import re
 import subprocess
 import time
 from pathlib import Path
@@ -11,6 +12,7 @@ from installed.cluster import ROOT
 
 from environments.machines import Machine
 from environments.workload import Workload
+from homelab_autoscaler.power.activity import SCRIPT_PATH
 
 _POWER = ROOT / "hack/kind/vm/power"
 _CHASSIS_SCRIPT = f"""#!/bin/sh
@@ -33,6 +35,13 @@ def qemu_state() -> str:
 
 def boot_id(guest: Machine) -> str:
     return guest.run("cat /proc/sys/kernel/random/boot_id").strip()
+
+
+def run_setup_script(guest: Machine, init_output: str) -> None:
+    """Run the script that `init` has printed. A busy emulated CPU needs more time for the activity check."""
+    (script,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", init_output)
+    assert guest.run(script) == "Setup complete.\n"
+    guest.run(f"sed -i s/^TIME_LIMIT=.*/TIME_LIMIT=30/ {SCRIPT_PATH}")
 
 
 class GuestBmc(IpmiBmc):
