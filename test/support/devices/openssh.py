@@ -114,8 +114,11 @@ class OpenSshMachine(Device):
         """Run a script with a temporary home directory for root, use the keys it authorizes, and return its output."""
         (self.folder / "home").mkdir(exist_ok=True)
         script = f"mount --bind /mnt/home /root\n{script}\ncp /root/.ssh/authorized_keys /mnt/allowed"
-        pid = (self.folder / "pid").read_text().strip()
-        return subprocess.check_output(["nsenter", "--mount", f"--target={pid}", "sh", "-ec", script], text=True)
+        return subprocess.check_output([*self._shell(), "-c", script], text=True)
+
+    def _shell(self):
+        """Return the command for a shell in the server's mount namespace. sshd listens before it writes a PID file."""
+        return ["nsenter", "--mount", f"--target={self._server.pid}", "sh", "-e"]
 
     def settle(self):
         if self.commands() and not (self.folder / "ignores_commands").exists():
@@ -143,8 +146,7 @@ class FreshMachine(OpenSshMachine):
 
     def set_up(self, script, code=0):
         """Run a script as root, and return its output."""
-        command = ["nsenter", "--mount", f"--target={(self.folder / 'pid').read_text().strip()}", "sh", "-e"]
-        done = subprocess.run(command, input=script, capture_output=True, text=True, check=False)
+        done = subprocess.run(self._shell(), input=script, capture_output=True, text=True, check=False)
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout
 

@@ -22,6 +22,7 @@ class ServerProcess:
         self._log = log
         with log.open("w") as output:
             self._process = subprocess.Popen(command, stdout=output, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
+        self.pid = self._process.pid
         deadline = time.monotonic() + timeout
         pause = threading.Event()
         while not ready():
