@@ -166,9 +166,10 @@ class PoolState:
             if not group.uses_cluster_autoscaler:
                 message = f'group "{group_id}" is scaled by the operator, because spec.wakeOnDemand.pods is All'
                 raise CallError(ErrorCode.NOT_FOUND, message)
-            if self.index.is_standalone_pool(key_of(group)):
+            view = self._view(group, fresh=fresh)
+            if view.is_standalone:
                 raise CallError(ErrorCode.NOT_FOUND, f'group "{group_id}" has only machines that are not nodes')
-            return self._view(group, fresh=fresh)
+            return view
 
     def refresh(self) -> None:
         """Drop cached views that have expired or whose group was deleted."""
@@ -222,10 +223,11 @@ class PoolState:
 
     def _view_or_none(self, group: Group) -> GroupView | None:
         """Return None if the group is not offered or its view cannot be built. The autoscaler then leaves it alone."""
-        if not group.uses_cluster_autoscaler or self.index.is_standalone_pool(key_of(group)):
+        if not group.uses_cluster_autoscaler:
             return None
         with SkipOnError(group, "the node groups of Cluster Autoscaler"):
-            return self._view(group)
+            view = self._view(group)
+            return None if view.is_standalone else view
         return None
 
     def _view(self, group: Group, *, fresh: bool = False) -> GroupView:

@@ -107,6 +107,7 @@ class GroupView:
         valid_until: When the passing of time alone may change the view, for example because a freeze ends, or None.
         freeze: The freeze or dry run that currently stops power operations, if any.
         just_failed: How many free slots are left out of `max_size`, so that the autoscaler tries another group.
+        is_standalone: Whether the group has only standalone machines, and is therefore not offered.
     """
 
     group: Group
@@ -122,6 +123,7 @@ class GroupView:
     valid_until: datetime | None
     freeze: ActiveFreeze | None = None
     just_failed: int = 0
+    is_standalone: bool = False
 
     @property
     def key(self) -> ObjectKey:
@@ -247,6 +249,7 @@ def build_view(
         valid_until=min((at for at in change_times if at is not None), default=None),
         freeze=freeze,
         just_failed=just_failed,
+        is_standalone=index.is_standalone_pool(key_of(group)),
     )
 
 
