@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 import pytest
 from doc_snippets import DOCS, code_blocks, documented_commands
-from environments.guest import boot_id
+from environments.guest import boot_id, run_setup_script
 from environments.installers import Helm, Release
 from environments.machines import set_power_manually
 from installed.cluster import PATH, ROOT
@@ -140,8 +140,7 @@ def follow_tutorial(user, pool, cluster, machines):
     for step in steps:
         output = user.run(step.commands, *(dialogue if step is init else ()))
         if step is init:
-            (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", output)
-            assert machine.run(block) == "Setup complete.\n", "the script can also be pasted, and run twice"
+            run_setup_script(machine, output)  # The script can also be pasted, and run twice.
             machine.run("rm -r /etc/sudoers.d/e2e /home/e2e/.ssh")
         for other in others:
             output = output.replace(other.name, "mini-2")
