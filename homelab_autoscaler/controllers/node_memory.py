@@ -23,7 +23,7 @@ from homelab_autoscaler.lifecycle.node.memory import (
     slot_node,
 )
 from homelab_autoscaler.lifecycle.node.patches import drift_patch, on_demand_taint_patch, pool_change_patch
-from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patch
+from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patches
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.client import TokenBucket
@@ -64,13 +64,8 @@ class NodeMemoryReconciler:
         was_marked = not is_starting and mark_pool_member(writer, snapshot, deps.protection.own_node)
         if was_marked or deps.protection_reason(snapshot):
             return Result()
-        if node is not None and (patch := startup_taint_patch(snapshot, node)):
-            patched, error = deps.node_writer.try_apply(node, patch)
-            if error is None:
-                report_applied(deps.recorder, snapshot.slot, node, patched)
-                return Result()
-            if not error.refused:  # Retry a transient error. After a denial, add the labels without the taint.
-                raise error
+        if node is not None and self._update_startup_taint(snapshot, node):
+            return Result()
         if node is not None and (patch := restore_patch(snapshot)):
             deps.node_writer.apply(node, patch)
         else:
@@ -85,6 +80,17 @@ class NodeMemoryReconciler:
                     return Result(requeue_after=_DRIFT_INTERVAL_SECONDS)
                 report_applied(deps.recorder, snapshot.slot, node, deps.node_writer.apply(node, patch))
         return Result(requeue_after=_seconds_until_due(snapshot))
+
+    def _update_startup_taint(self, snapshot: SlotSnapshot, node: CoreNode) -> bool:
+        """Add or remove the startup taint. Return whether the Node was patched."""
+        for patch in startup_taint_patches(snapshot, node):
+            patched, error = self._deps.node_writer.try_apply(node, patch)
+            if error is None:
+                report_applied(self._deps.recorder, snapshot.slot, node, patched)
+                return True
+            if not error.refused:  # Retry a transient error. After a denial, add the labels without the taint.
+                raise error
+        return False
 
 
 def _seconds_until_due(snapshot: SlotSnapshot) -> float | None:

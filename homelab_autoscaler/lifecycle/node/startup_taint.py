@@ -40,23 +40,25 @@ def startup_taint_end(node: CoreNode, now: datetime) -> datetime | None:
     return added_at + _DURATION if added_at and abs(now - added_at) < _DURATION else None
 
 
-def startup_taint_patch(snapshot: SlotSnapshot, node: CoreNode) -> JsonObject:
-    """Return a patch that adds or removes the startup taint, or {} if nothing has to change.
+def startup_taint_patches(snapshot: SlotSnapshot, node: CoreNode) -> list[JsonObject]:
+    """Return alternative patches that add or remove the startup taint. Apply the first one that is not denied.
 
     A booting machine's new Node gets the taint in the same patch as its configured and remembered labels, so that
-    a crash cannot separate them. The taint is removed when it expires.
+    a crash cannot separate them. The second patch leaves out the remembered labels, because a policy may deny them.
+    The taint is removed when it expires. The list is empty if nothing has to change.
     """
     others = [taint.to_json() for taint in node.spec.taints if taint.key != names.TAINT_STARTUP]
     has_taint = len(others) < len(node.spec.taints)
     if has_taint:
-        return {} if startup_taint_end(node, snapshot.now) else {"spec": {"taints": others}}
+        return [] if startup_taint_end(node, snapshot.now) else [{"spec": {"taints": others}}]
     claim = snapshot.owning_claim
     is_booting = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.BOOTING
     is_labelled = names.LABEL_NODE in node.metadata.labels
     if not is_booting or is_labelled or not _AFFECTED_KUBELET.match(node.status.node_info.kubelet_version):
-        return {}
+        return []
     added_at = format_time(snapshot.now.replace(microsecond=0))
     taint = {"key": names.TAINT_STARTUP, "effect": "NoSchedule", "timeAdded": added_at}
     configured = {"metadata": slot_metadata(node, snapshot.slot, snapshot.group), "spec": {"taints": others}}
-    patch = merge(configured, restore_patch(replace(snapshot, node=node)))
-    return patch | {"spec": {"taints": [taint, *patch["spec"]["taints"]]}}
+    remembered = restore_patch(replace(snapshot, node=node))
+    patches = [merge(configured, remembered), configured] if remembered else [configured]
+    return [patch | {"spec": {"taints": [taint, *patch["spec"]["taints"]]}} for patch in patches]

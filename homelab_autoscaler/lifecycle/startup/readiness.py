@@ -46,7 +46,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
     ready_patch,
     undrain_patch,
 )
-from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patch
+from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patches
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.lifecycle.startup.overdue import can_pass_gate
@@ -233,7 +233,10 @@ def _label_node(
             or node
         )
     # A denial of these patches must not fail the startup. `NodeMemoryReconciler` reports it and retries.
-    node, _ = _patch_node(deps, snapshot.slot, node, startup_taint_patch(snapshot, node), can_retry=can_retry)
+    for patch in startup_taint_patches(snapshot, node):
+        node, error = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
+        if not error:
+            break
     for build in (on_demand_taint_patch, pool_change_patch):
         node, _ = _patch_node(
             deps, snapshot.slot, node, build(node, snapshot.slot, snapshot.group), can_retry=can_retry

@@ -185,6 +185,19 @@ def test_taint_precedes_remembered_label_even_after_a_server_error(cluster, is_s
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("is_stalled", [False, True], ids=["node memory controller", "gate"])
+def test_taint_is_added_if_a_remembered_label_is_denied(cluster, is_stalled):
+    remember_label_and_taint(cluster)
+    add_node_policy(cluster.client, "!('gpu' in object.metadata.labels)")
+
+    with memory_controller_stalled(cluster) if is_stalled else nullcontext():
+        create_pending_pod(cluster.client, "p", nodeSelector={"rack": "a"}, tolerations=[USER_TAINT])
+        wait_for_label(cluster, "rack")
+        assert not node_of_pod_after(cluster, KUBELET_LAG)
+        assert node_of_pod_after(cluster, 3) == "node-m"
+
+
+@pytest.mark.slow
 def test_remembered_metadata_is_complete_if_the_operator_crashes_after_adding_the_taint(cluster):
     remember_label_and_taint(cluster)
     crash = RequestHook(cluster, lambda _, __, body: names.TAINT_STARTUP.encode() in body, kills_operator=True)
