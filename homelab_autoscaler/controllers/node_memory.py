@@ -88,7 +88,7 @@ class NodeMemoryReconciler:
             if error is None:
                 report_applied(self._deps.recorder, snapshot.slot, node, patched)
                 return True
-            if not error.refused:  # Retry a transient error. After a denial, add the labels without the taint.
+            if not error.refused:  # A transient error is retried. After a denial, try the next patch.
                 raise error
         return False
 

@@ -41,7 +41,7 @@ def startup_taint_end(node: CoreNode, now: datetime) -> datetime | None:
 
 
 def startup_taint_patches(snapshot: SlotSnapshot, node: CoreNode) -> list[JsonObject]:
-    """Return alternative patches that add or remove the startup taint. Apply the first one that is not denied.
+    """Return patches that add or remove the startup taint. The caller tries them in order until one succeeds.
 
     A booting machine's new Node gets the taint in the same patch as its configured and remembered labels, so that
     a crash cannot separate them. The second patch leaves out the remembered labels, because a policy may deny them.
@@ -53,8 +53,8 @@ def startup_taint_patches(snapshot: SlotSnapshot, node: CoreNode) -> list[JsonOb
         return [] if startup_taint_end(node, snapshot.now) else [{"spec": {"taints": others}}]
     claim = snapshot.owning_claim
     is_booting = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.BOOTING
-    is_labelled = names.LABEL_NODE in node.metadata.labels
-    if not is_booting or is_labelled or not _AFFECTED_KUBELET.match(node.status.node_info.kubelet_version):
+    has_slot_label = names.LABEL_NODE in node.metadata.labels
+    if not is_booting or has_slot_label or not _AFFECTED_KUBELET.match(node.status.node_info.kubelet_version):
         return []
     added_at = format_time(snapshot.now.replace(microsecond=0))
     taint = {"key": names.TAINT_STARTUP, "effect": "NoSchedule", "timeAdded": added_at}
