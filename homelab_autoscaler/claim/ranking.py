@@ -1,4 +1,4 @@
-"""The order in which free slots are claimed, and the times at which that order or a slot's availability changes.
+"""The order in which free slots are claimed, and the times until which a slot is avoided.
 
 The order depends on the slots' prices, which are also parsed here. See docs/design/provider.md.
 """
@@ -13,8 +13,6 @@ from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.slot.lock import read_lock
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.settings import Settings
@@ -59,12 +57,6 @@ def locked_until(slot: Node, now: datetime, settings: Settings) -> datetime | No
     lock = read_lock(slot)
     until = lock.expires_at(now, settings.lock_timeout, settings.lock_hold_limit) if lock else None
     return until if until is not None and now < until else None
-
-
-def lock_expiry_times(slots: Sequence[Node], now: datetime, settings: Settings) -> list[datetime]:
-    """Return the expiry times of the locks on these slots. The ranking changes at those times."""
-    times = (locked_until(slot, now, settings) for slot in slots)
-    return [until for until in times if until is not None]
 
 
 def hourly_rate(slot: Node) -> Decimal:

@@ -63,7 +63,7 @@ from homelab_autoscaler.slot.depends_on import INDEX_HOST, hosts_of_slot
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_index_keys
 
 if TYPE_CHECKING:
-    from homelab_autoscaler.runtime import Manager
+    from homelab_autoscaler.runtime import Cache, Manager
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
@@ -79,7 +79,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     """Register all informers and controllers with the manager."""
     if options.dry_run:
         manager.client.before_request(enforce_dry_run)
-    _register_informers(manager, options.namespace, options.schedule_namespace)
+    register_informers(manager.cache, options.namespace, options.schedule_namespace)
     schedule_states, calls = ScheduleStateCache(), options.autoscaler_calls
     demand = DemandIntent(Workloads(manager, settings.retry_interval), options.wake_trigger)
     rollouts: dict[str, RolloutRecord] = {}
@@ -114,8 +114,8 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     return Controllers(deps, nodes_without_agent)
 
 
-def _register_informers(manager: Manager, namespace: str | None, schedule_namespace: str | None) -> None:
-    cache = manager.cache
+def register_informers(cache: Cache, namespace: str | None, schedule_namespace: str | None) -> None:
+    """Register the informers and indexes that the controllers and the provider share."""
     slot_indexers = {
         INDEX_NODE_NAME: node_name_of_slot,
         INDEX_GROUP: group_of_slot,

@@ -23,7 +23,7 @@ class ErrorCode(Enum):
     FAILED_PRECONDITION = "the pool's current state does not allow it; nothing was changed"
     ABORTED = "a concurrent change interfered; the client should retry"
     DEADLINE_EXCEEDED = "the client stopped waiting; the call was rolled back"
-    UNAVAILABLE = "the API server is unreachable, or the cache has not synced"
+    UNAVAILABLE = "the API server is unreachable"
     UNIMPLEMENTED = "not configured; the autoscaler uses its defaults"
     INTERNAL = "the API server denied a request, or the provider has a bug"
 

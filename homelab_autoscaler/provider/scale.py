@@ -1,24 +1,23 @@
 """The gRPC calls with which Cluster Autoscaler resizes a pool: IncreaseSize, DeleteNodes and DecreaseTargetSize.
 
-Each call takes its group's lock, reads the claims from the API server, and then creates or deletes claims. It returns
+The calls run one at a time. Each reads the claims from the API server, and then creates or deletes claims. It returns
 without waiting for machines to power on or off. See docs/design/provider.md.
 """
 
 from __future__ import annotations
 
 import threading
-from contextlib import contextmanager
+from contextlib import suppress
 from datetime import timedelta
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, TypeVar
-from weakref import WeakValueDictionary
+from typing import TYPE_CHECKING, Final
 
 import structlog
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.meta import KubeObject, format_time
-from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, NodeReclaim, Reason
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
@@ -30,7 +29,7 @@ from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.provider.state.pool import NodeRef, PoolState
@@ -39,7 +38,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.settings import Settings
 
-T = TypeVar("T", bound=KubeObject)
 log = structlog.get_logger(__name__)
 _ROLLBACK_TIMEOUT: Final = 5.0
 """Seconds allowed for rolling back one claim. This applies even after the call's own deadline."""
@@ -50,8 +48,7 @@ class Scaler:
 
     Args:
         client: Makes uncached reads and writes.
-        pool: The provider's in-memory copy of all groups, slots and claims. Every write is applied to its `index`
-            before the call returns, so the next call sees the write even if the watch event is late.
+        pool: Answers queries. Every call updates its claims, so the next call sees the writes even if the cache lags.
         clock: Provides timestamps and deadlines.
         settings: Provides the default provisioning time.
     """
@@ -62,9 +59,7 @@ class Scaler:
         self._clock = clock
         self._settings = settings
         self._factory = ClaimFactory(client, clock, settings, pool.cached_group)
-        # A lock exists only while a call uses it.
-        self._locks: WeakValueDictionary[str, threading.Lock] = WeakValueDictionary()
-        self._locks_guard = threading.Lock()
+        self._lock = threading.Lock()
 
     def increase(
         self, group_id: str, delta: int, *, is_active: Callable[[], bool] = lambda: True, timeout: float | None = None
@@ -86,7 +81,7 @@ class Scaler:
         """
         if delta <= 0:
             raise CallError(ErrorCode.INVALID_ARGUMENT, f'group "{group_id}": delta {delta} must be positive')
-        with self._locked(group_id):
+        with self._lock:
             new_claims: list[NodeClaim] = []
             try:
                 with time_limit(self._clock, timeout):
@@ -101,6 +96,7 @@ class Scaler:
                 if isinstance(error, ApiError):
                     raise to_call_error(f'group "{group_id}": no machine was claimed', error) from error
                 raise
+            self._pool.remember_claims([*view.objects.claims, *new_claims], new_claims[-1].metadata.resource_version)
         log.info("claimed machines", group=group_id, delta=delta, slots=[claim.slot_name for claim in new_claims])
         return new_claims
 
@@ -122,7 +118,7 @@ class Scaler:
                 or for a node that the operator has woken; nothing was changed. ABORTED or UNAVAILABLE if an API request
                 failed; a retry deletes the remaining claims.
         """
-        with self._locked(group_id):
+        with self._lock:
             view = self._read_group(group_id)
             claims_by_uid: dict[str, NodeClaim] = {}
             for ref in refs:
@@ -149,6 +145,7 @@ class Scaler:
                     self._delete_or_acknowledge(claim, Reason.NODE_DELETED)
                 except ApiError as error:
                     failures.append(f"claim {claim.name}: {error}")
+            self._reread_claims()
             if failures:
                 raise CallError(
                     ErrorCode.ABORTED, f'group "{view.id}": failed to delete claims, try again: {"; ".join(failures)}'
@@ -169,20 +166,22 @@ class Scaler:
         """
         if delta >= 0:
             raise CallError(ErrorCode.INVALID_ARGUMENT, f'group "{group_id}": delta {delta} must be negative')
-        with self._locked(group_id):
+        with self._lock:
             view = self._read_group(group_id)
             requested = [instance.claim for instance in view.instances if instance.claim.wants_machine]
-            unregistered = [claim for claim in requested if not self._pool.has_registered_node(claim)]
+            unregistered = [claim for claim in requested if not view.has_registered_node(claim)]
             unregistered = [claim for claim in unregistered if _reason_to_keep(view, claim) is None]
             autoscaler_claims = [claim for claim in unregistered if source_of(claim).cancelled_first]
             _reject_in_dry_run(view, "release", (claim.slot_name for claim in (autoscaler_claims or unregistered)))
             try:
-                released = self._cancel_claims(autoscaler_claims, -delta)
+                released = self._cancel_claims(view, autoscaler_claims, -delta)
                 if not released:
-                    others = [claim for claim in unregistered if claim not in autoscaler_claims]
-                    released = self._cancel_claims(others, -delta)
+                    others = [claim for claim in unregistered if not source_of(claim).cancelled_first]
+                    released = self._cancel_claims(view, others, -delta)
             except ApiError as error:
                 raise to_call_error(f'group "{view.id}": cannot decrease the target size', error) from error
+            finally:
+                self._reread_claims()
             if not released:
                 raise CallError(
                     ErrorCode.FAILED_PRECONDITION,
@@ -223,7 +222,7 @@ class Scaler:
                 raise _not_enough_slots_error(view, delta, len(new_claims) + len(batch), rejections)
             created: list[NodeClaim] = []
             for slot in batch:
-                slot_claims = [view.owning_claims[slot.name]] if slot.name in view.owning_claims else []
+                slot_claims = view.objects.claims_of(slot.name, slot.namespace)
                 claim = self._try_create_claim(slot, request.with_handover(slot, slot_claims), read_at, rejections)
                 if claim is not None:
                     created.append(claim)
@@ -232,9 +231,6 @@ class Scaler:
             errors_by_uid = self._factory.verify(created)
             rejections.extend(str(error) for error in errors_by_uid.values())
             new_claims[:] = [claim for claim in new_claims if claim.uid not in errors_by_uid]
-            for claim in created:
-                if claim.uid not in errors_by_uid:
-                    self._pool.index.put(claim, from_watch=False)
 
     def _try_create_claim(
         self, slot: Node, request: ClaimRequest, read_at: float, rejections: list[str]
@@ -256,7 +252,6 @@ class Scaler:
             try:
                 with time_limit(self._clock, _ROLLBACK_TIMEOUT):
                     self._factory.release(claim, Reason.CANCELLED_BY_DECREASE)
-                    self._reread_claim(claim)
             except ApiError as error:
                 log.exception(
                     "failed to roll back a claim after a failed scale-up",
@@ -264,6 +259,9 @@ class Scaler:
                     group=group_id,
                     error=str(error),
                 )
+        if new_claims:
+            with time_limit(self._clock, _ROLLBACK_TIMEOUT):
+                self._reread_claims()
 
     def _provision_time(self, group: Group) -> timedelta:
         configured = group.spec.max_node_provision_time
@@ -277,7 +275,7 @@ class Scaler:
         Also reject the deletion during a freeze or dry run, because the machine would stay on. After the error, the
         autoscaler removes its taint from the node, so pods can use the node again.
         """
-        registered = [claim for claim in to_release if self._pool.has_registered_node(claim)]
+        registered = [claim for claim in to_release if view.has_registered_node(claim)]
         if registered and view.freeze is not None:
             kept = ", ".join(claim.slot_name for claim in registered)
             raise CallError(
@@ -295,23 +293,18 @@ class Scaler:
         """Delete an active claim. Annotate a failed one, so that it is no longer reported as a failed instance."""
         if claim.active:
             self._factory.release(claim, reason)
-            self._reread_claim(claim)
         elif names.ANNOTATION_FAILURE_ACKNOWLEDGED_AT not in claim.metadata.annotations:
             body = {
                 "metadata": {"annotations": {names.ANNOTATION_FAILURE_ACKNOWLEDGED_AT: format_time(self._clock.now())}}
             }
-            try:
-                patched = self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
-            except NotFoundError:
-                self._pool.index.remove(claim, from_watch=False)
-            else:
-                self._pool.index.put(patched, from_watch=False)
+            with suppress(NotFoundError):
+                self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
 
-    def _cancel_claims(self, claims: Sequence[NodeClaim], count: int) -> list[NodeClaim]:
+    def _cancel_claims(self, view: GroupView, claims: Sequence[NodeClaim], count: int) -> list[NodeClaim]:
         """Delete up to `count` claims, first those whose power-on has not begun. Return the deleted claims."""
         newest_first = sorted(claims, key=_creation_order, reverse=True)
         pending = [claim for claim in newest_first if claim.phase is ClaimPhase.PENDING and not claim.committed]
-        maybe_booting = [claim for claim in newest_first if claim not in pending]
+        maybe_booting = [claim for claim in newest_first if claim.phase is not ClaimPhase.PENDING or claim.committed]
         released: list[NodeClaim] = []
         for claim in pending:
             if len(released) == count:
@@ -320,56 +313,33 @@ class Scaler:
                 released.append(claim)
             else:
                 maybe_booting.append(claim)  # Its startup began in the meantime.
-            self._reread_claim(claim)
         for claim in maybe_booting:
             if len(released) == count:
                 break
-            if self._is_still_unregistered(claim):
+            if self._is_still_unregistered(view, claim):
                 self._factory.release(claim, Reason.CANCELLED_BY_DECREASE)
-                self._reread_claim(claim)
                 released.append(claim)
         return released
 
-    def _is_still_unregistered(self, claim: NodeClaim) -> bool:
+    def _is_still_unregistered(self, view: GroupView, claim: NodeClaim) -> bool:
         """Check with an uncached read that the claim still has no node. It may have registered a moment ago."""
-        node = get_or_none(self._client, CoreNode, self._pool.index.node_name_of_claim(claim))
+        node = get_or_none(self._client, CoreNode, view.objects.node_name_of_claim(claim))
         return not is_node_ready_or_new(claim, node)
-
-    @contextmanager
-    def _locked(self, group_id: str) -> Iterator[None]:
-        """Serialize the writing calls of one group."""
-        self._pool.view(group_id)  # Raises if the group does not exist.
-        with self._locks_guard:
-            lock = self._locks.setdefault(group_id, threading.Lock())
-        with lock:
-            yield
 
     def _read_group(self, group_id: str) -> GroupView:
         """Return the group's view after reading its claims and reclaims from the API server."""
-        namespace = self._pool.group_key(group_id).namespace
         try:
-            self._relist(NodeClaim, namespace)
-            self._relist(NodeReclaim, namespace)
+            return self._pool.uncached_view(group_id)
         except ApiError as error:
             raise to_call_error(f'group "{group_id}": cannot list claims', error) from error
-        return self._pool.view(group_id, fresh=True)
 
-    def _relist(self, kind: type[T], namespace: str) -> None:
-        index = self._pool.index
-        # Reuse the indexed objects that are unchanged. In a large pool, decoding them again costs time and memory.
-        listed = self._client.list(kind, namespace, known=lambda metadata: index.get_if_unchanged(kind, metadata))
-        index.replace(kind, namespace, listed.items, listed.resource_version)
+    def _reread_claims(self) -> None:
+        """Make deletions visible to the next call. If that fails, the target size is too high until the watch event.
 
-    def _reread_claim(self, claim: NodeClaim) -> None:
-        """Read the claim after a write and update the index."""
-        try:
-            found = self._client.get(NodeClaim, claim.name, claim.namespace)
-        except NotFoundError:
-            self._pool.index.remove(claim, from_watch=False)
-            return
-        if found.uid != claim.uid:  # The claim is gone, and a new one has the same name.
-            self._pool.index.remove(claim, from_watch=False)
-        self._pool.index.put(found, from_watch=False)
+        An error would be worse, because the autoscaler would then remove its taint from a node that is shutting down.
+        """
+        with suppress(ApiError):
+            self._pool.list_claims()
 
 
 def _not_enough_slots_error(view: GroupView, delta: int, free: int, rejections: Sequence[str]) -> CallError:
@@ -388,7 +358,8 @@ def _reason_to_keep(view: GroupView, claim: NodeClaim) -> str | None:
         return f"its claim {claim.name} cannot be read ({claim.spec.unsupported_reason})"
     if claim.wants_machine and source_of(claim).kept_by_provider:
         return f"it is requested by {source_of(claim).description}"
-    if claim.is_starting_up and any(carries_request(slot, claim) for slot in view.slots):
+    slot = view.objects.slots.get(claim.slot_name, claim.namespace)
+    if claim.is_starting_up and slot is not None and carries_request(slot, claim):
         return "a user has claimed it without an end"  # Deleting the claim would end the manual request.
     return None
 

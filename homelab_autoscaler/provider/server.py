@@ -24,7 +24,6 @@ from homelab_autoscaler.provider.limits import WORKERS, limited_server
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.service import SERVICE_NAME, CloudProviderService
-from homelab_autoscaler.provider.state.index import IndexUpdater, PoolIndex
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime.certs import CertificateError, MutualTlsFiles, MutualTlsSecrets, server_context
 from homelab_autoscaler.runtime.errors import ApiError
@@ -47,7 +46,6 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 DEFAULT_ADDRESS: Final = ":50051"
-_CACHE_SYNC_TIMEOUT: Final = 120.0
 _STOP_GRACE: Final = 2.0
 _REJECTION_REPORT_INTERVAL: Final = 10.0
 
@@ -98,11 +96,9 @@ class ProviderOptions:
 class ProviderServer:
     """A Runnable that serves Cluster Autoscaler from the manager's cache. Requires leadership.
 
-    Create it before the cache starts, because the constructor registers informers.
-
     Args:
         client: Makes uncached reads and writes.
-        cache: The manager's cache.
+        cache: The manager's cache. It must have synced before `run` is called.
         clock: The manager's clock.
         settings: The operator's settings.
         recorder: Publishes rejected calls as events on Groups. None disables the events.
@@ -124,8 +120,7 @@ class ProviderServer:
         registry: CollectorRegistry | None = None,
     ) -> None:
         self.options = options
-        self.index = PoolIndex()
-        self.pool = PoolState(self.index, clock, settings, namespace, dry_run=options.dry_run)
+        self.pool = PoolState(client, cache, clock, settings, namespace, dry_run=options.dry_run)
         self.scaler = Scaler(client, self.pool, clock, settings)
         self.leader_label = LeaderLabel.from_environment(client)
         self.call_tracker = AutoscalerCallTracker(clock)
@@ -133,7 +128,6 @@ class ProviderServer:
         self._client = client
         self._clock = clock
         self._recorder = recorder
-        self._index_updater = IndexUpdater(cache, self.index, namespace)
         self._metrics = ProviderMetrics(registry)
         self._tls_source = None if options.plaintext else self._certificate_source()
         self._tls_context: ssl.SSLContext | None = None
@@ -154,15 +148,8 @@ class ProviderServer:
         """Serve until stopped.
 
         Raises:
-            ProviderError: The cache did not sync, the address cannot be bound, or the certificates are unusable.
+            ProviderError: The address cannot be bound, or the certificates are unusable.
         """
-        if not self._index_updater.wait_for_sync(stop, _CACHE_SYNC_TIMEOUT, self._clock):
-            if stop.is_set():
-                return
-            raise ProviderError(
-                f"the provider's caches did not sync within {_CACHE_SYNC_TIMEOUT:.0f}s. Check the log for failed "
-                "list or watch requests"
-            )
         self._load_initial_certificates()
         # Only this user can open the directory, so no client can bypass the gateway.
         with tempfile.TemporaryDirectory(prefix="provider-") as directory:

@@ -1,7 +1,7 @@
 """The CloudProvider gRPC service: converts between protobuf messages and the provider's own types.
 
-A *view* (`GroupView`) is everything that the provider reports about one group. A new view replaces it when the group
-changes. Some protobuf fields exist twice: a *legacy* field for older Cluster Autoscaler releases, and a current one.
+A *view* (`GroupView`) is everything that the provider reports about one group. Some protobuf fields exist twice: a
+*legacy* field for older Cluster Autoscaler releases, and a current one.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 import grpc
 import structlog
@@ -30,7 +30,6 @@ from homelab_autoscaler.provider.pricing import node_price, pod_price
 from homelab_autoscaler.provider.scale import to_call_error
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.provider.template import gpu_label, gpu_types, template_node
-from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError
 from homelab_autoscaler.runtime.isolation import SkipOnError
@@ -62,26 +61,15 @@ _DEADLINE_SHARE: Final = 0.8
 _SECONDS_PER_HOUR: Final = 3600.0
 
 
-class _CachedTemplate(NamedTuple):
-    view: GroupView
-    node: corenode_pb2.Node
-    node_bytes: bytes
-
-
-class _CachedGroupMessage(NamedTuple):
-    view: GroupView
-    message: pb.NodeGroup
-
-
 class CloudProviderService:
     """Implements the RPCs of Cluster Autoscaler's external gRPC cloud provider.
 
-    Reads are answered from memory and keep working when the API server is unreachable. `Refresh` fails in that case,
+    Reads are answered from the cache and keep working when the API server is unreachable. `Refresh` fails in that case,
     which makes the autoscaler skip its loop safely. The three scaling calls use the API server directly.
 
     Args:
         client: The API client. Only `Refresh` uses it.
-        state: The in-memory state of all groups. It answers reads.
+        state: Answers reads.
         scaler: Performs writes.
         metrics: Records every call.
         recorder: Publishes rejected scaling calls as events on Groups. None disables the events.
@@ -110,12 +98,9 @@ class CloudProviderService:
         self._clock = clock
         self._call_timeout = call_timeout
         self._on_refresh = on_refresh
-        # By group ID. An entry is valid until the group has a new view.
-        self._templates: dict[str, _CachedTemplate] = {}
-        self._group_messages: dict[str, _CachedGroupMessage] = {}
 
     def Refresh(self, _request: pb.RefreshRequest, context: grpc.ServicerContext) -> pb.RefreshResponse:
-        """Check that the API server is reachable, and drop cached state that has expired."""
+        """Check that the API server is reachable."""
 
         def respond() -> pb.RefreshResponse:
             self._on_refresh()
@@ -123,11 +108,8 @@ class CloudProviderService:
                 with time_limit(self._clock, self._call_timeout):
                     # Only success matters. The selector matches one group at most, so the response stays small.
                     self._client.list(Group, self._state.namespace, field_selector="metadata.name=reachability-check")
-                    self._reread_unconfirmed()
             except ApiError as error:
                 raise to_call_error("cannot reach the API server", error) from error
-            self._state.refresh()
-            self._prune_cached_messages()
             return pb.RefreshResponse()
 
         return self._handle_call("Refresh", context, respond)
@@ -137,7 +119,7 @@ class CloudProviderService:
         return self._handle_call(
             "NodeGroups",
             context,
-            lambda: pb.NodeGroupsResponse(nodeGroups=[self._group_message(view) for view in self._state.views()]),
+            lambda: pb.NodeGroupsResponse(nodeGroups=[_to_group_message(view) for view in self._state.views()]),
         )
 
     def NodeGroupForNode(
@@ -147,7 +129,7 @@ class CloudProviderService:
 
         def respond() -> pb.NodeGroupForNodeResponse:
             view = self._state.group_of(_to_node_ref(request.node))
-            message = pb.NodeGroup() if view is None else self._group_message(view)
+            message = pb.NodeGroup() if view is None else _to_group_message(view)
             return pb.NodeGroupForNodeResponse(nodeGroup=message)
 
         return self._handle_call("NodeGroupForNode", context, respond)
@@ -180,8 +162,8 @@ class CloudProviderService:
         """Return the group's template node, in both the legacy and the current field."""
 
         def respond() -> pb.NodeGroupTemplateNodeInfoResponse:
-            cached = self._template(self._state.view(request.id))
-            return pb.NodeGroupTemplateNodeInfoResponse(nodeInfo=cached.node_bytes, nodeBytes=cached.node_bytes)
+            node_bytes = _template(self._state.view(request.id)).SerializeToString(deterministic=True)
+            return pb.NodeGroupTemplateNodeInfoResponse(nodeInfo=node_bytes, nodeBytes=node_bytes)
 
         return self._handle_call("NodeGroupTemplateNodeInfo", context, respond)
 
@@ -191,7 +173,7 @@ class CloudProviderService:
         """Return the group's autoscaling options, or UNIMPLEMENTED if it sets none."""
 
         def respond() -> pb.NodeGroupAutoscalingOptionsResponse:
-            group = self._state.view(request.id).group
+            group = self._state.group(request.id)
             if not has_autoscaling_options(group.spec):
                 raise CallError(ErrorCode.UNIMPLEMENTED, f'group "{request.id}" sets no scaling options')
             defaults = request.defaults if request.HasField("defaults") else None
@@ -291,7 +273,7 @@ class CloudProviderService:
     def warn(self, group_id: str, reason: str, text: str) -> None:
         """Publish a warning event on the group, if it exists, so that users can see why it does not scale."""
         try:
-            group = self._state.view(group_id).group
+            group = self._state.group(group_id)
         except CallError:
             return
         if self._recorder is not None:
@@ -306,51 +288,12 @@ class CloudProviderService:
             self.warn(group_id, reason, error.message)
             raise
 
-    def _group_message(self, view: GroupView) -> pb.NodeGroup:
-        """Return the group's message. It is cached per view, because most calls need it."""
-        cached = self._group_messages.get(view.id)
-        if cached is None or cached.view is not view:
-            message = pb.NodeGroup(id=view.id, minSize=view.min_size, maxSize=view.max_size, debug=view.describe())
-            cached = _CachedGroupMessage(view, message)
-            self._group_messages[view.id] = cached
-        return cached.message
-
-    def _prune_cached_messages(self) -> None:
-        """Drop the cached messages of deleted groups."""
-        existing = {view.id for view in self._state.views()}
-        for group_id in (self._group_messages.keys() | self._templates.keys()) - existing:
-            self._group_messages.pop(group_id, None)
-            self._templates.pop(group_id, None)
-
-    def _template(self, view: GroupView) -> _CachedTemplate:
-        cached = self._templates.get(view.id)
-        if cached is None or cached.view is not view:
-            nodes = [self._state.index.node(slot.spec.kubernetes_node_name) for slot in view.slots]
-            template = template_node(view.group, view.slots, [node for node in nodes if node is not None])
-            cached = _CachedTemplate(view, template, template.SerializeToString(deterministic=True))
-            self._templates[view.id] = cached
-        return cached
-
     def _template_nodes(self) -> list[corenode_pb2.Node]:
         nodes = []
         for view in self._state.views():
             with SkipOnError(view.group, "the GPU types"):
-                nodes.append(self._template(view).node)
+                nodes.append(_template(view))
         return nodes
-
-    def _reread_unconfirmed(self) -> None:
-        """Read again the objects that are known only from an API response and not yet from a watch event.
-
-        They may have been deleted without an event, and would then stay in the index.
-        """
-        index = self._state.index
-        index.prune_overlay()  # First drop the responses that a watch event has confirmed in the meantime.
-        for indexed in index.unconfirmed():
-            found = get_or_none(self._client, type(indexed), indexed.name, indexed.namespace or None)
-            if found is None or found.uid != indexed.uid:  # It may also have been deleted and created again.
-                index.remove(indexed, from_watch=False)
-            if found is not None:
-                index.put(found, from_watch=False)
 
     def _handle_call(self, method: str, context: grpc.ServicerContext, respond: Callable[[], M]) -> M:
         """Run `respond`, record metrics and convert errors to gRPC status codes."""
@@ -379,6 +322,15 @@ def _log_failure(method: str, error: Exception) -> tuple[str, str]:
         return failure.code.name, failure.message
     log.error("call failed with an unexpected error", method=method, exc_info=error)
     return ErrorCode.INTERNAL.name, f"{method}: internal error. See the operator's log for details"
+
+
+def _template(view: GroupView) -> corenode_pb2.Node:
+    nodes = [view.objects.nodes.get(slot.spec.kubernetes_node_name) for slot in view.slots]
+    return template_node(view.group, view.slots, [node for node in nodes if node is not None])
+
+
+def _to_group_message(view: GroupView) -> pb.NodeGroup:
+    return pb.NodeGroup(id=view.id, minSize=view.min_size, maxSize=view.max_size, debug=view.describe())
 
 
 def _to_node_ref(node: pb.ExternalGrpcNode) -> NodeRef:

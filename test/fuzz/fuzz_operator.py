@@ -13,6 +13,7 @@ import orjson
 from fuzz_target import assert_short
 from harness.builders import NOW, Builders
 from memory_store import MemoryStore
+from provider_harness import MemoryCache
 from virtual.cluster import VirtualClock
 
 from homelab_api import names
@@ -33,7 +34,6 @@ from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.service import CloudProviderService
-from homelab_autoscaler.provider.state.index import PoolIndex
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.reclaim.agent import procfs
 from homelab_autoscaler.reclaim.agent.config import parse_config
@@ -219,12 +219,12 @@ def grpc_request(data):
     """The first byte selects the method. The rest is its request."""
     method = RPCS[int.from_bytes(data[:1]) % len(RPCS)]
     request = getattr(pb, method.input_type.name).FromString(data[1:])
-    clock, index = _clock(), PoolIndex()
+    clock = _clock()
     store = MemoryStore(clock)
     pricing = {"pricing": {"hourlyRate": "0.1", "podRate": "0.01"}, "nodeCapacity": {"cpu": "4", "memory": "8Gi"}}
     for obj in (make.group(scaleDownUnneededTime="5m"), make.slot(spec=pricing)):
-        index.put(store.create(obj))
-    state = PoolState(index, clock, _SETTINGS, "lab")
+        store.create(obj)
+    state = PoolState(store, MemoryCache(store), clock, _SETTINGS, "lab")
     scaler = Scaler(store, state, clock, _SETTINGS)
     service = CloudProviderService(store, state, scaler, _provider_metrics(), None, clock=clock)
     getattr(service, method.name)(request, _CallContext()).SerializeToString()

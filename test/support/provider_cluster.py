@@ -13,6 +13,7 @@ from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.controllers.setup import register_informers
 from homelab_autoscaler.provider.server import ProviderOptions, ProviderServer
 from homelab_autoscaler.runtime.cache import Cache
 from homelab_autoscaler.runtime.client import Client
@@ -65,6 +66,7 @@ class ProviderCluster:
         clock = SystemClock()
         client = Client(load_config(str(self.kubeconfig)), clock, field_manager=names.FIELD_MANAGER)
         cache = Cache(client.transport, clock)
+        register_informers(cache, self.pool, self.pool)
         options = ProviderOptions(address="127.0.0.1:0", secrets_namespace=self.system)
         server = ProviderServer(client, cache, clock, Settings(), None, self.pool, options)
         stop = StopSignal()
@@ -72,6 +74,7 @@ class ProviderCluster:
         for thread in threads:
             thread.start()
         try:
+            assert cache.wait_for_sync(stop, 90)
             assert server.wait_serving(90)
             secret = self.admin.get(Secret, f"{options.service}-client", self.system)
             credentials = grpc.ssl_channel_credentials(

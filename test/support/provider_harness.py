@@ -11,14 +11,15 @@ import grpc
 
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
+from homelab_autoscaler.controllers.setup import register_informers
 from homelab_autoscaler.provider.server import ProviderOptions, ProviderServer
-from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
+from homelab_autoscaler.runtime.cache.store import Lister, Store, object_key
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.stop import StopSignal
 from homelab_autoscaler.settings import Settings
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
     from memory_store import MemoryStore
 
@@ -32,64 +33,45 @@ NAMESPACE = "homelab-autoscaler-system"
 
 
 class MemoryCache:
-    """A fake cache whose informers deliver a `MemoryStore`'s changes synchronously."""
+    """A fake cache that receives a `MemoryStore`'s changes immediately, unless `paused` is set."""
 
     def __init__(self, store: MemoryStore) -> None:
-        self._store = store
-        self._objects: dict[str, KubeObject] = {}
-        self._handlers: list[tuple[type[KubeObject], Callable[[Any], None]]] = []
-        self.version = store.version
-        store.listeners.append(self._dispatch)
+        self.paused = False
+        self.position = (store.version, 0)
+        self._source = store
+        self._stores: dict[type[KubeObject], Store[Any]] = {}
+        register_informers(cast("Cache", self), None, None)
+        self.resume()
+        store.listeners.append(self._apply)
 
-    def informer(self, kind: type[KubeObject], *, namespace: str | None = None) -> _MemoryInformer:
-        """Return an informer for the kind. It covers all namespaces."""
-        del namespace
-        return _MemoryInformer(self, kind)
+    def informer(self, kind: type[KubeObject], *, indexers: Any = None, **_: object) -> None:
+        self._stores[kind] = Store(kind, indexers)
 
-    def find_informer(self, kind: type[KubeObject], namespace: str) -> _MemoryInformer:
-        """Return the same informer as `informer`."""
-        return self.informer(kind, namespace=namespace)
+    def require_informer(self, _kind: type[KubeObject]) -> MemoryCache:
+        """Return the object that has the informer's `position`, which is the same for all kinds."""
+        return self
 
-    def add(self, kind: type[KubeObject], handler: Callable[[Any], None]) -> None:
-        """Send the existing objects to the handler, then every change."""
-        for obj in self._store.all(kind):
-            self._objects[obj.uid] = obj
-            handler(CreateEvent(obj, initial=True))
-        self._handlers.append((kind, handler))
+    def lister(self, kind: type[KubeObject]) -> Lister[Any]:
+        return Lister(self._stores[kind])
 
-    def _dispatch(self, change: str, obj: KubeObject) -> None:
-        before = self._objects.get(obj.uid)
-        event: CreateEvent[Any] | UpdateEvent[Any] | DeleteEvent[Any]
+    def resume(self) -> None:
+        """End the pause, and list all objects again."""
+        self.paused = False
+        for kind, store in self._stores.items():
+            self.informer(kind, indexers=store.indexers())
+            for obj in self._source.all(kind):
+                self._apply("ADDED", obj)
+        self.position = (self._source.version, 0)
+
+    def _apply(self, change: str, obj: KubeObject) -> None:
+        if self.paused or type(obj) not in self._stores:
+            return
+        store, key = self._stores[type(obj)], object_key(obj.namespace, obj.name)
         if change == "DELETED":
-            self._objects.pop(obj.uid, None)
-            event = DeleteEvent(obj)
+            store.drop(key)
         else:
-            self._objects[obj.uid] = obj
-            event = CreateEvent(obj) if before is None else UpdateEvent(before, obj)
-        for kind, handler in self._handlers:
-            if isinstance(obj, kind):
-                handler(event)
-        self.version = self._store.version
-
-
-class _MemoryInformer:
-    def __init__(self, cache: MemoryCache, kind: type[KubeObject]) -> None:
-        self._cache = cache
-        self.kind = kind
-
-    @property
-    def position(self) -> tuple[str, int]:
-        return self._cache.version, 0
-
-    def add_handler(self, handler: Callable[[Any], None], *, name: str, direct: bool = False) -> _Synced:
-        del name, direct
-        self._cache.add(self.kind, handler)
-        return _Synced()
-
-
-class _Synced:
-    def wait_for_sync(self, _stop: StopSignal, _timeout: float) -> bool:
-        return True
+            store.put(key, obj)
+        self.position = (self._source.version, 0)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,5 +1,4 @@
-"""The provider's in-memory state, from which it answers Cluster Autoscaler without calling the API server.
+"""The provider's answers to Cluster Autoscaler, which are computed from the manager's cache for each call.
 
-Start with `pool`, the query interface. `view` computes the sizes and instances of one group. `index` and `store` hold
-the objects and keep them up to date.
+Start with `pool`, the query interface. `view` computes the sizes and instances of one group from `objects`.
 """

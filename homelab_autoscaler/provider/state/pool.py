@@ -7,17 +7,17 @@ without a provider ID. See docs/design/provider.md for the rules on provider IDs
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, PowerState
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
 from homelab_autoscaler.claim.names import parse_claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.phase import find_owning_claim, is_being_scaled_down, observed_power
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
-from homelab_autoscaler.provider.state.store import ObjectKey, key_of
+from homelab_autoscaler.provider.state.objects import PoolObjects
 from homelab_autoscaler.provider.state.view import (
     GroupView,
     build_view,
@@ -25,22 +25,22 @@ from homelab_autoscaler.provider.state.view import (
     is_reused_node_starting,
     is_unacknowledged_boot_failure,
 )
+from homelab_autoscaler.runtime.client.objects import is_older
 from homelab_autoscaler.runtime.isolation import SkipOnError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.node_protection import NodeProtection
+from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from homelab_api.core import CoreNode
-    from homelab_api.v2alpha1 import Group, Node, NodeClaim
-    from homelab_autoscaler.provider.state.index import PoolIndex
+    from homelab_autoscaler.runtime.cache import Cache
+    from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.settings import Settings
 
-_MAX_REMOVED_INSTANCE_IDS: Final = 4096
-"""How many IDs of removed instances are still recognised, so that a late request for one does not fail."""
 CREATE_ERROR: Final = "create-error"
 """The `NodeRef.fake_reason` of an instance that the provider reported as a failed boot."""
 
@@ -88,100 +88,109 @@ class DeletionTarget:
     warning: str = ""
 
 
-class PoolState:
-    """Answers queries from the index and caches one view per group. Makes no API requests.
+class _ClaimList(NamedTuple):
+    """All claims at a resourceVersion. `rewinds` counts the etcd restores that the cache had seen by then."""
 
-    Queries first call `prune_overlay`, so that the index drops its copies of API responses that the watches have caught
-    up with.
+    claims: Sequence[NodeClaim]
+    version: str
+    rewinds: int
+
+
+class PoolState:
+    """Answers queries from the manager's cache. Thread-safe.
+
+    The autoscaler reads the target size right after it has changed it, and the cache may not have that change yet. So
+    claims come from the cache or from the list of the last scaling call, whichever has the newer resourceVersion.
 
     Args:
-        index: The in-memory copy of the groups, slots, claims and nodes.
+        client: Makes the uncached reads of scaling calls.
+        cache: The manager's cache, with the informers and indexes of its controllers.
         clock: The source of time, for states that expire, such as a freeze or an exhausted slot.
         settings: The operator's settings.
         namespace: The only namespace to serve. Group IDs are then group names. With None, all namespaces are served
             and IDs are `<namespace>/<name>`.
-        schedules: Decides whether a scheduled slot's window is open.
         dry_run: The operator does not power any machine on or off.
     """
 
     def __init__(
         self,
-        index: PoolIndex,
+        client: Client,
+        cache: Cache,
         clock: Clock,
         settings: Settings,
         namespace: str | None,
-        schedules: SlotSchedules | None = None,
         *,
         dry_run: bool = False,
     ) -> None:
         self.protection = NodeProtection()
         """The manager replaces this with the protection that its controllers use."""
         self._dry_run = dry_run
-        self.index = index
+        self._client = client
+        self._cache = cache
         self.namespace = namespace
         self._clock = clock
         self._settings = settings
-        self._schedules = schedules or SlotSchedules(ScheduleStateCache())
-        self._views: dict[ObjectKey, GroupView] = {}
-        self._slot_by_instance_id: OrderedDict[str, ObjectKey] = OrderedDict()
-
-    def group_id(self, group: ObjectKey) -> str:
-        """Return the ID by which the autoscaler knows the group."""
-        return group.name if self.namespace is not None else f"{group.namespace}/{group.name}"
-
-    def group_key(self, group_id: str) -> ObjectKey:
-        """Return the key for a group ID. The group need not exist."""
-        if self.namespace is not None:
-            return ObjectKey(self.namespace, group_id)
-        namespace, _, name = group_id.partition("/")
-        return ObjectKey(namespace, name)
+        self._schedules = SlotSchedules(ScheduleStateCache())
+        self._last_list = _ClaimList((), "", 0)
+        # The autoscaler can still ask for an instance after its node is gone. A placeholder ID names its slot itself.
+        self._slot_by_provider_id: dict[str, tuple[str, str]] = {}
 
     def cached_group(self, name: str, namespace: str) -> Group | None:
-        """Return a Group from the index, or None."""
-        with self.index.lock:
-            return self.index.groups.objects.get(ObjectKey(namespace, name))
+        """Return a Group from the cache, or None."""
+        return self._cache.lister(Group).get(name, namespace)
 
-    def views(self) -> list[GroupView]:
-        """Return the views of all offered groups, sorted. One that is being deleted counts while it has instances."""
-        with self.index.lock:
-            self.index.prune_overlay()
-            views = [self._view_or_none(group) for _, group in sorted(self.index.groups.objects.items())]
-        return [view for view in views if view is not None and (not view.group.deleting or view.instances)]
-
-    def view(self, group_id: str, *, fresh: bool = False) -> GroupView:
-        """Return the view of one group.
-
-        Args:
-            group_id: The autoscaler's ID of the group.
-            fresh: Rebuild the view, so that time-dependent conditions are evaluated again.
+    def group(self, group_id: str) -> Group:
+        """Return the Group that the autoscaler knows by this ID.
 
         Raises:
             CallError: NOT_FOUND if the group does not exist, or is not offered to the autoscaler.
         """
-        with self.index.lock:
-            self.index.prune_overlay()
-            group = self.index.groups.objects.get(self.group_key(group_id))
-            if group is None:
-                raise CallError(ErrorCode.NOT_FOUND, f'group "{group_id}" does not exist')
-            if not group.uses_cluster_autoscaler:
-                message = f'group "{group_id}" is scaled by the operator, because spec.wakeOnDemand.pods is All'
-                raise CallError(ErrorCode.NOT_FOUND, message)
-            view = self._view(group, fresh=fresh)
-            if view.is_standalone:
-                raise CallError(ErrorCode.NOT_FOUND, f'group "{group_id}" has only machines that are not nodes')
-            return view
+        namespace, _, name = group_id.partition("/") if self.namespace is None else (self.namespace, "", group_id)
+        group = self.cached_group(name, namespace)
+        if group is None:
+            raise CallError(ErrorCode.NOT_FOUND, f'group "{group_id}" does not exist')
+        if reason := self._why_not_offered(group):
+            raise CallError(ErrorCode.NOT_FOUND, f'group "{group_id}" {reason}')
+        return group
 
-    def refresh(self) -> None:
-        """Drop cached views that have expired or whose group was deleted."""
-        with self.index.lock:
-            self.index.prune_overlay()
-            self.index.prune_deleted_groups()
-            for key in [key for key in self._views if key not in self.index.groups.objects]:
-                del self._views[key]
-            now = self._clock.now()
-            for view in list(self._views.values()):
-                if view.valid_until is not None and now >= view.valid_until:
-                    self._views.pop(view.key, None)
+    def views(self) -> list[GroupView]:
+        """Return the views of all offered groups, sorted. One that is being deleted counts while it has instances."""
+        objects = self._objects()
+        groups = sorted(objects.groups.list(), key=lambda group: (group.namespace, group.name))
+        views = [self._view_or_none(objects, group) for group in groups]
+        return [view for view in views if view is not None and (not view.group.deleting or view.instances)]
+
+    def view(self, group_id: str) -> GroupView:
+        """Return the view of one group. Raises the same errors as `group`."""
+        return self._view(self._objects(), self.group(group_id))
+
+    def uncached_view(self, group_id: str) -> GroupView:
+        """Return the view of one group with claims and reclaims from the API server.
+
+        Raises:
+            CallError: As in `group`.
+            ApiError: A request failed.
+        """
+        group = self.group(group_id)
+        claims = self.list_claims()
+        return self._view(
+            PoolObjects(self._cache, claims, self._client.list(NodeReclaim, group.namespace).items), group
+        )
+
+    def list_claims(self) -> list[NodeClaim]:
+        """Read all claims from the API server and remember them. Raises ApiError."""
+        # Reuse the cached objects that are unchanged. In a large pool, decoding them again costs time and memory.
+        cached = {(claim.uid, claim.metadata.resource_version): claim for claim in self._cache.lister(NodeClaim).list()}
+        listed = self._client.list(
+            NodeClaim, self.namespace, known=lambda metadata: cached.get((metadata["uid"], metadata["resourceVersion"]))
+        )
+        self.remember_claims(listed.items, listed.resource_version)
+        return listed.items
+
+    def remember_claims(self, claims: Sequence[NodeClaim], version: str) -> None:
+        """Answer queries from these claims until the cache has reached the resourceVersion."""
+        _, rewinds = self._cache.require_informer(NodeClaim).position
+        self._last_list = _ClaimList(claims, version, rewinds)
 
     def group_of(self, ref: NodeRef) -> GroupView | None:
         """Return the group of a node or instance, or None if the autoscaler should not manage it.
@@ -190,16 +199,15 @@ class PoolState:
         the pool's labels have no group. However, a node that the autoscaler is deleting keeps its group until it is
         gone or its machine is off, because older autoscaler releases crash otherwise.
         """
-        with self.index.lock:
-            self.index.prune_overlay()
-            is_instance = self._is_instance(ref)
-            slot = self._slot_of_instance(ref) if is_instance else self._slot_of_node(ref.name)
-            if slot is None:
-                return None
-            if not is_instance and not self._is_managed_by_autoscaler(slot, ref):
-                return None
-            group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
-            return self._view_or_none(group) if group is not None else None
+        objects = self._objects()
+        is_instance = _is_instance(objects, ref)
+        slot = self._slot_of_instance(objects, ref) if is_instance else _slot_of_node(objects, ref.name)
+        group = objects.groups.get(slot.group, slot.namespace) if slot else None
+        if slot is None or group is None:
+            return None
+        if not is_instance and not self._is_managed_by_autoscaler(objects, slot, group, ref):
+            return None
+        return self._view_or_none(objects, group)
 
     def resolve_deletion(self, view: GroupView, ref: NodeRef) -> DeletionTarget:
         """Return the claim that a request to delete this node or instance refers to.
@@ -207,106 +215,82 @@ class PoolState:
         Raises:
             CallError: The node belongs to another group, or never belonged to the pool.
         """
-        with self.index.lock:
-            return self._resolve_instance(view, ref) if self._is_instance(ref) else self._resolve_node(view, ref)
+        return self._resolve_instance(view, ref) if _is_instance(view.objects, ref) else self._resolve_node(view, ref)
 
-    def has_registered_node(self, claim: NodeClaim) -> bool:
-        """Return whether the claim's machine has a node that is Ready or at least as new as the claim.
+    def _objects(self) -> PoolObjects:
+        listed = self._last_list
+        version, rewinds = self._cache.require_informer(NodeClaim).position
+        is_cache_behind = rewinds == listed.rewinds and is_older(version, listed.version)
+        claims = listed.claims if is_cache_behind else self._cache.lister(NodeClaim).list()
+        return PoolObjects(self._cache, claims, self._cache.lister(NodeReclaim).list())
 
-        An older node that is not Ready is left over from an earlier boot.
-        """
-        with self.index.lock:
-            node = self.index.node(self.index.node_name_of_claim(claim))
-            return claim.phase is ClaimPhase.READY or is_node_ready_or_new(claim, node)
+    def _group_id(self, name: str, namespace: str) -> str:
+        return name if self.namespace is not None else f"{namespace}/{name}"
 
-    # The methods below require the index lock.
+    def _slots_of(self, group: Group) -> list[Node]:
+        return self._cache.lister(Node).by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
 
-    def _view_or_none(self, group: Group) -> GroupView | None:
-        """Return None if the group is not offered or its view cannot be built. The autoscaler then leaves it alone."""
+    def _why_not_offered(self, group: Group) -> str | None:
         if not group.uses_cluster_autoscaler:
-            return None
+            return "is scaled by the operator, because spec.wakeOnDemand.pods is All"
+        return "has only machines that are not nodes" if is_standalone_pool(self._slots_of(group)) else None
+
+    def _view_or_none(self, objects: PoolObjects, group: Group) -> GroupView | None:
+        """Return None if the group is not offered or its view cannot be built. The autoscaler then leaves it alone."""
         with SkipOnError(group, "the node groups of Cluster Autoscaler"):
-            view = self._view(group)
-            return None if view.is_standalone else view
+            return None if self._why_not_offered(group) else self._view(objects, group)
         return None
 
-    def _view(self, group: Group, *, fresh: bool = False) -> GroupView:
-        key = key_of(group)
-        view = self._views.get(key)
-        if fresh or view is None or view.revision != self.index.revision(key):
-            view = build_view(
-                self.index,
-                group,
-                self.group_id(key),
-                now=self._clock.now(),
-                settings=self._settings,
-                schedule_evaluator=self._schedules,
-                dry_run=self._dry_run,
-            )
-            self._views[key] = view
-            self._remember_instance_ids(view)
+    def _view(self, objects: PoolObjects, group: Group) -> GroupView:
+        view = build_view(
+            objects,
+            group,
+            self._group_id(group.name, group.namespace),
+            sorted(node_slots(self._slots_of(group)), key=lambda slot: slot.name),
+            now=self._clock.now(),
+            settings=self._settings,
+            schedule_evaluator=self._schedules,
+            dry_run=self._dry_run,
+        )
+        for instance in view.instances:
+            if parse_claim_provider_id(instance.id) is None:
+                self._slot_by_provider_id[instance.id] = (instance.slot.name, instance.slot.namespace)
         return view
 
-    def _remember_instance_ids(self, view: GroupView) -> None:
-        for instance in view.instances:
-            self._slot_by_instance_id[instance.id] = key_of(instance.slot)
-            self._slot_by_instance_id.move_to_end(instance.id)
-        # The limit is in addition to the current instances, so that a large pool does not evict recently removed IDs.
-        limit = _MAX_REMOVED_INSTANCE_IDS + sum(len(view.instances) for view in self._views.values())
-        while len(self._slot_by_instance_id) > limit:
-            self._slot_by_instance_id.popitem(last=False)
-
-    def _is_instance(self, ref: NodeRef) -> bool:
-        """Return whether to find the slot by the provider ID. A kubelet can make its Node look like a fake node."""
-        return ref.is_fake and self.index.node(ref.name) is None
-
-    def _slot_of_node(self, name: str) -> Node | None:
-        """Return the node's slot. If several slots name the node, prefer one that has a claim."""
-        slots = self.index.slots_of_node(name)
-        for slot in slots:
-            if self._owning_claim(slot) is not None:
-                return slot
-        return slots[0] if slots else None
-
-    def _slot_of_instance(self, ref: NodeRef) -> Node | None:
+    def _slot_of_instance(self, objects: PoolObjects, ref: NodeRef) -> Node | None:
         instance_id = ref.provider_id or ref.name
         placeholder = parse_claim_provider_id(instance_id)
         if placeholder is not None:
-            return self.index.slots.objects.get(ObjectKey(placeholder.namespace, placeholder.slot))
-        for node in self.index.nodes.by_index("provider-id", instance_id):
-            return self._slot_of_node(node.name)  # If several nodes share the ID, use the first.
-        remembered = self._slot_by_instance_id.get(instance_id)
-        return self.index.slots.objects.get(remembered) if remembered else None
+            return objects.slots.get(placeholder.slot, placeholder.namespace)
+        if node_names := objects.node_names_by_provider_id.get(instance_id):
+            return _slot_of_node(objects, node_names[0])
+        remembered = self._slot_by_provider_id.get(instance_id)
+        return objects.slots.get(*remembered) if remembered else None
 
-    def _owning_claim(self, slot: Node) -> NodeClaim | None:
-        return find_owning_claim(self.index.claims_of(key_of(slot)))
-
-    def _is_managed_by_autoscaler(self, slot: Node, ref: NodeRef) -> bool:
+    def _is_managed_by_autoscaler(self, objects: PoolObjects, slot: Node, group: Group, ref: NodeRef) -> bool:
         """Return whether the autoscaler should manage the slot's node."""
-        node = self.index.node(slot.spec.kubernetes_node_name)
+        node = objects.nodes.get(slot.spec.kubernetes_node_name)
         if self.protection.reason(slot.spec.kubernetes_node_name, node, slot):
             return False  # The autoscaler would taint and drain it with its own permissions.
-        claim = self._owning_claim(slot)
-        if claim and claim.active and not (source_of(claim).is_background or self.index.is_reclaimed(key_of(slot))):
+        claim = _owning_claim(objects, slot)
+        if claim and claim.active and not (source_of(claim).is_background or objects.is_reclaimed(slot)):
             return not (is_reused_node_starting(claim, node) or _waits_for_pool_labels(ref, claim, node))
         if node is None or not is_being_scaled_down(node):
             return False
-        group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
         # If the slot keeps its Node object, the node is never deleted. It leaves the group once the machine is off.
         return not (slot.keeps_node(group) and observed_power(node) is PowerState.OFF)
 
     def _resolve_instance(self, view: GroupView, ref: NodeRef) -> DeletionTarget:
         instance_id = ref.provider_id or ref.name
         placeholder = parse_claim_provider_id(instance_id)
-        if placeholder is not None and self._serves_namespace(placeholder.namespace):
-            slot_key = ObjectKey(placeholder.namespace, placeholder.slot)
-            slot = self.index.slots.objects.get(slot_key)
+        if placeholder is not None and self.namespace in {None, placeholder.namespace}:
+            slot = view.objects.slots.get(placeholder.slot, placeholder.namespace)
             if slot is not None:
                 self._require_slot_in_group(view, slot, ref)
-            claims = self.index.claims_of(slot_key)
+            claims = view.objects.claims_of(placeholder.slot, placeholder.namespace)
             claim = next((claim for claim in claims if claim.uid == placeholder.claim_uid), None)
             if claim is not None:
-                warning = self._describe_id_mismatch(claim, instance_id)
+                warning = self._describe_id_mismatch(view, claim, instance_id)
                 if warning:
                     return DeletionTarget(None, "the claim's node has another provider ID", warning)
                 if claim.active or is_unacknowledged_boot_failure(claim):
@@ -317,27 +301,25 @@ class PoolState:
                 return DeletionTarget(None, "the claim has finished")
         if instance_id in view.by_id:
             return DeletionTarget(view.by_id[instance_id].claim, "the claim has this instance ID")
-        slot = self._slot_of_instance(ref)
+        slot = self._slot_of_instance(view.objects, ref)
         if slot is None:
             raise CallError(ErrorCode.NOT_FOUND, f'group "{view.id}": {ref} does not belong to any slot')
         self._require_slot_in_group(view, slot, ref)
         return DeletionTarget(None, "no claim has this instance ID any more")
 
-    def _describe_id_mismatch(self, claim: NodeClaim, instance_id: str) -> str:
+    def _describe_id_mismatch(self, view: GroupView, claim: NodeClaim, instance_id: str) -> str:
         """Return a warning if the claim's node has registered under a different ID, otherwise "".
 
         This happens when the node has no provider ID or shares it with another node. The autoscaler then considers the
         instance unregistered and deletes it without a drain, although the machine may be running pods.
         """
-        node = self.index.node(self.index.node_name_of_claim(claim))
+        node = view.objects.nodes.get(view.objects.node_name_of_claim(claim))
         if node is None or node.spec.provider_id == instance_id:
             return ""
-        if not (claim.active and self.has_registered_node(claim)):
+        if not (claim.active and view.has_registered_node(claim)):
             return ""
         provider_id = node.spec.provider_id
-        others = sorted(
-            other.name for other in self.index.nodes.by_index("provider-id", provider_id) if other.name != node.name
-        )
+        others = [name for name in view.objects.node_names_by_provider_id.get(provider_id, ()) if name != node.name]
         if others:
             detail = f'with the providerID "{provider_id}", which is also used by node {", ".join(others[:3])}'
         elif provider_id:
@@ -350,33 +332,43 @@ class PoolState:
         )
 
     def _resolve_node(self, view: GroupView, ref: NodeRef) -> DeletionTarget:
-        slot = self._slot_of_node(ref.name)
+        slot = _slot_of_node(view.objects, ref.name)
         if slot is None:
             raise CallError(ErrorCode.NOT_FOUND, f'group "{view.id}": {ref} does not belong to any slot')
         self._require_slot_in_group(view, slot, ref)
-        claim = self._owning_claim(slot)
-        if self.index.is_reclaimed(key_of(slot)):
+        claim = _owning_claim(view.objects, slot)
+        if view.objects.is_reclaimed(slot):
             return DeletionTarget(None, "the machine is reclaimed")
         if claim is None or not claim.active:
             return DeletionTarget(None, "the machine has no active claim")
         placeholder = parse_claim_provider_id(ref.provider_id)
         # An earlier claim's ID does not prove that the node is stale, because a reused Node keeps its provider ID.
         has_id_of_other_claim = placeholder is not None and placeholder.claim_uid != claim.uid
-        has_booted = claim.phase is ClaimPhase.READY or is_node_ready_or_new(claim, self.index.node(ref.name))
+        has_booted = claim.phase is ClaimPhase.READY or is_node_ready_or_new(claim, view.objects.nodes.get(ref.name))
         if has_id_of_other_claim and not has_booted:
             return DeletionTarget(None, "the node is left over from an earlier boot")
         return DeletionTarget(claim, "the node belongs to the claim")
 
-    def _serves_namespace(self, namespace: str) -> bool:
-        return self.namespace is None or namespace == self.namespace
-
     def _require_slot_in_group(self, view: GroupView, slot: Node, ref: NodeRef) -> None:
-        group_key = ObjectKey(slot.namespace, slot.group)
-        if group_key != view.key:
-            where = f'group "{self.group_id(group_key)}"' if slot.group else "no group"
+        if (slot.group, slot.namespace) != (view.group.name, view.group.namespace):
+            where = f'group "{self._group_id(slot.group, slot.namespace)}"' if slot.group else "no group"
             raise CallError(
                 ErrorCode.INVALID_ARGUMENT, f'group "{view.id}": {ref} is slot "{slot.name}", which belongs to {where}'
             )
+
+
+def _is_instance(objects: PoolObjects, ref: NodeRef) -> bool:
+    """Return whether to find the slot by the provider ID. A kubelet can make its Node look like a fake node."""
+    return ref.is_fake and objects.nodes.get(ref.name) is None
+
+
+def _slot_of_node(objects: PoolObjects, name: str) -> Node | None:
+    """Return the node's slot. If several slots name the node, prefer one that has a claim."""
+    return min(objects.slots_of_node(name), key=lambda slot: _owning_claim(objects, slot) is None, default=None)
+
+
+def _owning_claim(objects: PoolObjects, slot: Node) -> NodeClaim | None:
+    return find_owning_claim(objects.claims_of(slot.name, slot.namespace))
 
 
 def _waits_for_pool_labels(ref: NodeRef, claim: NodeClaim, node: CoreNode | None) -> bool:

@@ -19,19 +19,10 @@ from homelab_autoscaler.claim.availability import (
     is_ready_for_handover,
 )
 from homelab_autoscaler.claim.names import claim_provider_id
-from homelab_autoscaler.claim.ranking import (
-    SlotRank,
-    exhaustion_ends_at,
-    failure_period_end,
-    lock_expiry_times,
-    slot_rank,
-)
+from homelab_autoscaler.claim.ranking import SlotRank, failure_period_end, slot_rank
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.phase import find_owning_claim, has_lasting_cordon, observed_power
-from homelab_autoscaler.provider.state.store import ObjectKey, key_of
-from homelab_autoscaler.slot.device_conflicts import find_lost_device
+from homelab_autoscaler.phase import has_lasting_cordon, observed_power
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
-from homelab_autoscaler.slot.keep_off import find_keep_off
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -40,7 +31,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
-    from homelab_autoscaler.provider.state.index import PoolIndex
+    from homelab_autoscaler.provider.state.objects import PoolObjects
     from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.freeze import ActiveFreeze
@@ -96,39 +87,28 @@ class GroupView:
     Attributes:
         group: The Group.
         id: The autoscaler's ID of the group.
-        revision: The group's `PoolIndex.revision` when this view was built. If that has changed, the view is stale.
+        objects: The objects from which this view was built.
         slots: The group's slots, sorted by name.
-        owning_claims: The owning claim of each slot, by slot name.
         target: The number of requested machines. It never exceeds the number of slots.
         instances: Active claims, and failed boots that the autoscaler has not acknowledged by deleting the instance.
         by_id: The instances by ID.
         free: The slots that can be claimed now, in order of preference.
         unavailable: Why a slot is not free, by slot name. Slots whose machine is already requested are left out.
-        valid_until: When the passing of time alone may change the view, for example because a freeze ends, or None.
         freeze: The freeze or dry run that currently stops power operations, if any.
         just_failed: How many free slots are left out of `max_size`, so that the autoscaler tries another group.
-        is_standalone: Whether the group has only standalone machines, and is therefore not offered.
     """
 
     group: Group
     id: str
-    revision: int
+    objects: PoolObjects
     slots: Sequence[Node]
-    owning_claims: Mapping[str, NodeClaim]
     target: int
     instances: Sequence[Instance]
     by_id: Mapping[str, Instance]
     free: Sequence[Node]
     unavailable: Mapping[str, str]
-    valid_until: datetime | None
     freeze: ActiveFreeze | None = None
     just_failed: int = 0
-    is_standalone: bool = False
-
-    @property
-    def key(self) -> ObjectKey:
-        """The group's namespace and name."""
-        return key_of(self.group)
 
     @property
     def is_dry_run(self) -> bool:
@@ -158,6 +138,14 @@ class GroupView:
             return self.target
         return max(0, min(self.group.spec.min_size, self.max_size))
 
+    def has_registered_node(self, claim: NodeClaim) -> bool:
+        """Return whether the claim's machine has a node that is Ready or at least as new as the claim.
+
+        An older node that is not Ready is left over from an earlier boot.
+        """
+        node = self.objects.nodes.get(self.objects.node_name_of_claim(claim))
+        return claim.phase is ClaimPhase.READY or is_node_ready_or_new(claim, node)
+
     def describe(self) -> str:
         """Return a one-line summary for the autoscaler's debug output."""
         parts = [f"{len(self.slots)} slots, {self.target} requested, {len(self.free)} free"]
@@ -179,77 +167,65 @@ class GroupView:
 
 
 def build_view(
-    index: PoolIndex,
+    objects: PoolObjects,
     group: Group,
     group_id: str,
+    slots: Sequence[Node],
     *,
     now: datetime,
     settings: Settings,
     schedule_evaluator: SlotSchedules,
     dry_run: bool = False,
 ) -> GroupView:
-    """Build the view of one group, in time proportional to its own slots. The caller must hold `index.lock`.
+    """Build the view of one group from its slots, which must be sorted by name.
 
     `schedule_evaluator` is needed because a slot is not free while its schedule's window is closed.
     """
     freeze = find_active_freeze(group, now, dry_run=dry_run)
     freeze_message = _claim_blocking_freeze_message(freeze)
-    slots = index.slots_of(key_of(group))
-    owning_claims: dict[str, NodeClaim] = {}
     unavailable: dict[str, str] = {}
     ranks: dict[str, SlotRank] = {}
     free: list[Node] = []
     just_failed = 0
-    # The times at which the view changes without a watch event.
-    change_times: list[datetime | None] = [None if freeze is None else freeze.until]
     active_claims: list[tuple[Node, NodeClaim]] = []
     failed_boots: list[tuple[Node, NodeClaim]] = []
     for slot in slots:
-        claims = index.claims_of(key_of(slot))
-        owning_claim = find_owning_claim(claims)
-        if owning_claim is not None:
-            owning_claims[slot.name] = owning_claim
+        claims = objects.claims_of(slot.name, slot.namespace)
         # The autoscaler sees the machine of a background claim as a free slot.
         visible = [claim for claim in claims if not source_of(claim).is_background]
         active_claims.extend((slot, claim) for claim in visible if claim.active)
         failed_boots.extend((slot, claim) for claim in visible if is_unacknowledged_boot_failure(claim))
-        availability = availability_input(index, slot, claims)
-        schedules = index.schedules_of(key_of(slot))
+        if any(claim.wants_machine for claim in visible):
+            continue
+        availability = objects.availability_input(slot, group)
+        schedules = objects.schedules_of(slot)
         is_handover = is_ready_for_handover(availability)
         reason = (
             _unavailable_reason(availability, schedules, now, settings, schedule_evaluator, is_handover=is_handover)
             or freeze_message
         )
-        change_times.append(schedule_evaluator.next_change_at(schedules, now))
         if reason is None:
             free.append(slot)
             current = _with_last_claim(slot, claims)
             ranks[slot.name] = slot_rank(current, availability.node, now, settings, is_running=is_handover)
             retry_at = failure_period_end(current, now, settings.wake_backoff * _RETRY_PAUSE_SHARE)
             just_failed += retry_at is not None and not is_handover
-            change_times += [retry_at, failure_period_end(current, now, settings.wake_backoff)]
-        elif not any(claim.wants_machine for claim in visible):
+        else:
             unavailable[slot.name] = reason
-            keep_off = find_keep_off(slot, now)
-            change_times += [exhaustion_ends_at(slot, now, settings), keep_off.until if keep_off else None]
-    change_times.extend(lock_expiry_times(free, now, settings))  # A slot lock affects the order of `free`.
-    instances = _instances_by_id(index, active_claims, failed_boots)
+    instances = _instances_by_id(objects, active_claims, failed_boots)
     return GroupView(
         group=group,
         id=group_id,
-        revision=index.revision(key_of(group)),
+        objects=objects,
         slots=slots,
-        owning_claims=owning_claims,
         # Count slots, not claims. If a slot has two claims, the claim controller is about to end one of them.
         target=len({claim.slot_name for _, claim in active_claims if claim.wants_machine}),
         instances=list(instances.values()),
         by_id=instances,
         free=sorted(free, key=lambda slot: ranks[slot.name]),
         unavailable=unavailable,
-        valid_until=min((at for at in change_times if at is not None), default=None),
         freeze=freeze,
         just_failed=just_failed,
-        is_standalone=index.is_standalone_pool(key_of(group)),
     )
 
 
@@ -263,12 +239,14 @@ def _with_last_claim(slot: Node, claims: Sequence[NodeClaim]) -> Node:
 
 
 def _instances_by_id(
-    index: PoolIndex, active_claims: Sequence[tuple[Node, NodeClaim]], failed_boots: Sequence[tuple[Node, NodeClaim]]
+    objects: PoolObjects,
+    active_claims: Sequence[tuple[Node, NodeClaim]],
+    failed_boots: Sequence[tuple[Node, NodeClaim]],
 ) -> dict[str, Instance]:
     """Return one instance for each active claim and for each failed boot."""
     instances: dict[str, Instance] = {}
     for slot, claim in active_claims:
-        instance_id = _instance_id(index, slot, claim)
+        instance_id = _instance_id(objects, slot, claim)
         if instance_id in instances:  # Two slots name the same node, or one slot has two claims.
             instance_id = claim_provider_id(claim)
         instances[instance_id] = Instance(instance_id, _instance_state(claim), claim, slot)
@@ -302,23 +280,6 @@ def _claim_blocking_freeze_message(freeze: ActiveFreeze | None) -> str | None:
     return None if freeze is None or freeze.cause is FreezeCause.DRY_RUN else freeze.message
 
 
-def availability_input(index: PoolIndex, slot: Node, claims: Sequence[NodeClaim]) -> AvailabilityInput:
-    """Collect the inputs of the slot's availability check."""
-    key = key_of(slot)
-    node_name = slot.spec.kubernetes_node_name
-    conflicting_slots = [other.name for other in index.slots.by_index("node", node_name) if key_of(other) != key]
-    return AvailabilityInput(
-        slot,
-        claims,
-        jobs=index.jobs_of(key),
-        node=index.node(node_name),
-        reclaimed=index.is_reclaimed(key),
-        conflicting_slots=conflicting_slots,
-        group=index.groups.objects.get(ObjectKey(slot.namespace, slot.group)),
-        lost_device=find_lost_device(slot, index.slots_of_device),
-    )
-
-
 def is_unacknowledged_boot_failure(claim: NodeClaim) -> bool:
     """Return whether the claim's boot failed and the autoscaler has not acknowledged that yet."""
     return (
@@ -334,13 +295,13 @@ def _instance_state(claim: NodeClaim) -> InstanceState:
     return InstanceState.RUNNING if claim.phase is ClaimPhase.READY else InstanceState.CREATING
 
 
-def _instance_id(index: PoolIndex, slot: Node, claim: NodeClaim) -> str:
+def _instance_id(objects: PoolObjects, slot: Node, claim: NodeClaim) -> str:
     """Return the node's provider ID, or a placeholder until there is one. The autoscaler compares IDs exactly.
 
     A node left over from an earlier boot is ignored until it is Ready. The autoscaler then sees an unregistered
     instance, as it does if there is no node.
     """
-    node = index.node(claim.status.node_name or slot.spec.kubernetes_node_name)
+    node = objects.nodes.get(claim.status.node_name or slot.spec.kubernetes_node_name)
     if node is None or not node.spec.provider_id or not is_node_of_current_boot(claim, node):
         return claim_provider_id(claim)
     return node.spec.provider_id

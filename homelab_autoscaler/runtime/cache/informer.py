@@ -147,10 +147,7 @@ class Informer(Generic[T]):
 
     @property
     def position(self) -> tuple[str, int]:
-        """The cache's resourceVersion, and how often an etcd restore has set that version back.
-
-        The version advances only after the direct handlers (see `add_handler`) have received all events up to it.
-        """
+        """The cache's resourceVersion, and how often an etcd restore has set that version back."""
         return self.store.version, self.store.rewinds
 
     @property

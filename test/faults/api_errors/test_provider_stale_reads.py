@@ -1,13 +1,14 @@
 """The Cluster Autoscaler provider when the API server returns stale claims and reclaims."""
 
 import pytest
+from memory_store import MemoryStore
+from provider_harness import MemoryCache
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.scale import Scaler
-from homelab_autoscaler.provider.state.index import PoolIndex
 from homelab_autoscaler.provider.state.pool import NodeRef, PoolState
 from homelab_autoscaler.runtime import Client, SystemClock, load_config
 
@@ -30,11 +31,11 @@ class ProxiedProvider:
 
     def scaler(self):
         namespace = self._harness.pool.namespace
-        index = PoolIndex()
+        store = MemoryStore(SystemClock())
         for kind in self._kinds:
             for found in self.client.list(kind, None if kind is CoreNode else namespace).items:
-                index.put(found)
-        pool = PoolState(index, SystemClock(), self._harness.pool.settings, namespace)
+                store.put(found)
+        pool = PoolState(self.client, MemoryCache(store), SystemClock(), self._harness.pool.settings, namespace)
         return Scaler(self.client, pool, SystemClock(), self._harness.pool.settings)
 
 

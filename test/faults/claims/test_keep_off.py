@@ -83,10 +83,8 @@ def test_source_gets_machine_back_only_when_keep_off_expires(cluster, request_ma
 
 def test_autoscaler_sees_machine_as_free_only_after_keep_off(cluster):
     add_machine(cluster)
-    until = keep_off(cluster, minutes=1)
-    pool, _ = cluster.provider()
+    keep_off(cluster, minutes=1)
     assert not cluster.increase_size()
-    assert pool.view("pool").valid_until == until
     cluster.run(61)
     assert cluster.increase_size()
 

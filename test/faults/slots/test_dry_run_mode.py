@@ -164,7 +164,7 @@ def test_dry_run_rejects_autoscaler_requests_and_names_the_machines(cluster):
     cluster.create_claim("n")
     cluster.run(1)
     operator = cluster.operator
-    pool = PoolState(cluster.provider()[0].index, operator.clock, cluster.settings, "lab", dry_run=True)
+    pool = PoolState(operator.client, operator.cache, operator.clock, cluster.settings, "lab", dry_run=True)
     scaler, view = Scaler(operator.client, pool, operator.clock, cluster.settings), pool.view("pool")
     assert (view.min_size, view.target, view.max_size) == (2, 2, 3)
     with pytest.raises(CallError, match="would claim and power on o; the operator is in dry-run mode"):

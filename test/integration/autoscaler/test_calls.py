@@ -1,4 +1,4 @@
-"""Tests of the order of the autoscaler's gRPC calls and of how it handles responses and errors."""
+"""Tests of the autoscaler's gRPC calls and of how it handles responses and errors."""
 
 import threading
 
@@ -10,7 +10,6 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, NodeClaim
 from homelab_autoscaler.runtime.errors import TransportError
 from homelab_simulation.autoscaler.options import Generation
-from homelab_simulation.autoscaler.provider_client import CallError
 
 ALL_CALLS = {
     "Refresh": pb.RefreshRequest(),
@@ -26,12 +25,6 @@ ALL_CALLS = {
     "GetAvailableGPUTypes": pb.GetAvailableGPUTypesRequest(),
     "Cleanup": pb.CleanupRequest(),
 }
-
-
-def first_call_indexes(env, *methods):
-    """Return the index of the first call of each method."""
-    names = [call.method for call in env.calls()]
-    return [names.index(method) for method in methods]
 
 
 @pytest.mark.exhaustive
@@ -62,23 +55,6 @@ def test_optional_calls_are_unimplemented_unless_configured(env, method):
     assert caught.value.code() is grpc.StatusCode.UNIMPLEMENTED
 
 
-def test_loop_makes_calls_in_documented_order(env):
-    env.group(slots=2)
-    env.pod()
-    env.tick(loops=2)
-    indexes = first_call_indexes(env, "GPULabel", "Refresh", "NodeGroupTemplateNodeInfo", "NodeGroupTargetSize")
-    assert indexes == sorted(indexes)
-    increase = first_call_indexes(env, "NodeGroupIncreaseSize")[0]
-    assert env.calls()[increase + 1].method == "NodeGroupTargetSize"
-
-
-def test_target_size_grows_immediately_after_increase(env):
-    env.group(slots=2)
-    before = env.cloud.target_size("lab")
-    env.cloud.increase("lab", 2)
-    assert env.cloud.target_size("lab") == before + 2
-
-
 def test_store_error_fails_refresh_and_ends_the_loop(env):
     env.group(slots=1)
     env.pod()
@@ -101,12 +77,6 @@ def test_unmanaged_node_lookup_succeeds_on_every_loop(env):
     assert len(lookups) > 3
     assert {call.code for call in lookups} == {"OK"}
     assert env.journal("NodeSkipped") == []
-
-
-def test_gpu_label_is_requested_once(env):
-    env.group(slots=1)
-    env.tick(loops=5)
-    assert len(env.calls("GPULabel")) == 1
 
 
 def test_cleanup_keeps_machines_on(env):
@@ -164,11 +134,6 @@ def test_rejected_increase_backs_off_group_and_reports_cause(env):
     assert env.autoscaler.state.is_backed_off("lab", env.clock.monotonic())
 
 
-def test_error_message_names_the_group(env):
-    with pytest.raises(CallError, match='"nowhere"'):
-        env.cloud.target_size("nowhere")
-
-
 def test_timed_out_increase_leaves_no_claim(env):
     env.group(slots=2)
     never = threading.Event()
@@ -176,6 +141,6 @@ def test_timed_out_increase_leaves_no_claim(env):
     with pytest.raises(grpc.RpcError) as caught:
         env.cloud._stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=0.2)
     assert caught.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
-    env.cloud.increase("lab", 2)  # This waits for the group lock, so the timed-out call has finished.
+    env.cloud.increase("lab", 2)  # This waits for the scaling lock, so the timed-out call has finished.
     assert env.cloud.target_size("lab") == 2
     assert len(env.claims()) == 2

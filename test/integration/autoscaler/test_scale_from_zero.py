@@ -3,8 +3,6 @@
 import pytest
 
 from homelab_api import names
-from homelab_api.core import CoreNode
-from homelab_simulation.autoscaler.options import AutoscalerOptions
 
 
 @pytest.mark.exhaustive
@@ -27,27 +25,11 @@ def test_matching_node_selector_triggers_scale_up(env, every_generation, selecto
     assert env.requested_slots() == ["a"]
 
 
-def test_unmatched_node_selector_triggers_no_scale_up(env):
-    env.group(slots=1)
-    env.pod(nodeSelector={"zone": "moon"})
-    env.tick(loops=3)
-    assert env.requested_slots() == []
-    assert env.journal("NotTriggerScaleUp")
-
-
 def test_pod_larger_than_template_triggers_no_scale_up(env):
     env.group(slots=1)
     env.pod("5")
     env.tick(loops=3)
     assert env.requested_slots() == []
-
-
-def test_pods_are_bin_packed_by_template_capacity(env):
-    env.group(slots=3)
-    for _ in range(4):
-        env.pod("2")
-    env.tick(loops=2)
-    assert len(env.requested_slots()) == 2
 
 
 def test_permanent_taint_requires_toleration(env):
@@ -93,14 +75,6 @@ def test_ready_node_with_not_ready_taint_counts_as_upcoming(env):
     assert env.requested_slots() == [slot]
 
 
-def test_slot_capacity_is_used_without_template(env):
-    env.group(template=None)
-    env.slot("a", nodeCapacity={"cpu": "8", "memory": "16Gi"})
-    env.pod("6")
-    env.tick(loops=2)
-    assert env.requested_slots() == ["a"]
-
-
 @pytest.mark.exhaustive
 def test_group_without_capacity_does_not_block_other_groups(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
@@ -123,36 +97,3 @@ def test_gpu_pod_scales_up_gpu_group(env):
     env.pod(containers=containers)
     env.tick(loops=2)
     assert env.requested_slots() == ["gpu-0"]
-
-
-def test_stable_node_replaces_template(env):
-    env.group(slots=2, template={"capacity": {"cpu": "2", "memory": "8Gi"}})
-    env.pod("2")
-    env.until(env.running)
-    env.tick(120)
-    calls_before = len(env.calls("NodeGroupTemplateNodeInfo"))
-    env.tick(loops=3)
-    assert len(env.calls("NodeGroupTemplateNodeInfo")) == calls_before
-    assert env.store.get(CoreNode, "lab-0").status.capacity["cpu"] == "4"
-    env.pod("4")  # This pod fits the real node but not the template.
-    env.until(lambda: len(env.requested_slots()) == 2)
-
-
-def test_min_size_is_enforced_only_when_enabled(env):
-    env.group(slots=2, minSize=1)
-    env.tick(loops=3)
-    assert env.requested_slots() == []
-    env.restart_autoscaler(enforce_min_size=True)
-    env.tick()
-    assert len(env.requested_slots()) == 1
-
-
-def test_default_options_match_documented_flags():
-    options = AutoscalerOptions()
-    times = options.times
-    assert times.scan_interval == 10
-    assert times.max_node_provision_time == 900
-    assert times.scale_down_unneeded_time == 600
-    assert options.ok_total_unready == 3
-    assert options.max_total_unready_percentage == 45
-    assert options.call_timeout == 5

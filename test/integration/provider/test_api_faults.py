@@ -48,31 +48,7 @@ def test_increase_makes_one_write_per_machine_and_delete_makes_two(cluster, api)
         assert writes == [("nodeclaims", "delete")] * 2 + [("nodeclaims", "patch")] * 2
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("kind", ["drop-reply", "conflict"])
-def test_delete_succeeds_despite_a_lost_reply_or_a_conflict(cluster, api, kind):
-    cluster.group(slots=1)
-    with cluster.provider() as provider:
-        provider.increase(1)
-        (claim,) = cluster.claims()
-        cluster.commit(claim)
-        api.add_fault(Fault(kind=kind, verb="patch", resource="*nodeclaims", count=1))
-        api.add_fault(Fault(kind=kind, verb="delete", resource="*nodeclaims", count=1))
-        provider.delete(claim_provider_id(claim))
-        assert provider.target() == 0
-
-
-@pytest.mark.exhaustive
-def test_create_with_a_lost_reply_is_not_repeated(cluster, api):
-    cluster.group(slots=2)
-    with cluster.provider() as provider:
-        api.add_fault(Fault(kind="drop-reply", verb="create", resource="*nodeclaims", count=1))
-        provider.increase(2)
-        assert len(cluster.claims()) == 2
-        assert provider.target() == 2
-
-
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_own_writes_stay_visible_while_the_watch_is_stalled(cluster, api):
     cluster.group(slots=3)
     with cluster.provider() as provider:

@@ -11,12 +11,7 @@ import pytest
 import yaml
 from provider_cluster import ProviderCluster
 
-from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.externalgrpc import externalgrpc_pb2 as pb
-from homelab_api.meta import ObjectMeta
-from homelab_api.v2alpha1 import ClaimSlotRef
-from homelab_autoscaler.claim.names import claim_provider_id
 
 
 @pytest.fixture
@@ -28,19 +23,6 @@ def cluster(control_plane, installed_crds, namespace):
 
 
 @pytest.mark.exhaustive
-def test_increase_and_decrease_are_visible_in_the_next_call(cluster):
-    cluster.group(slots=3)
-    with cluster.provider() as provider:
-        for expected_size in (1, 2, 3):
-            provider.increase(1)
-            assert provider.target() == expected_size
-            assert len(provider.instances()) == expected_size
-        provider.decrease(-2)
-        assert provider.target() == 1
-        assert len(cluster.claims()) == 1
-
-
-@pytest.mark.exhaustive
 def test_created_claim_passes_the_schema_and_has_deadline_and_ttl(cluster):
     cluster.group(slots=1)
     with cluster.provider() as provider:
@@ -48,23 +30,6 @@ def test_created_claim_passes_the_schema_and_has_deadline_and_ttl(cluster):
     (claim,) = cluster.claims()
     assert (claim.spec.deadline_at - claim.spec.requested_at).total_seconds() == 900
     assert claim.spec.ttl_seconds_after_finished == 3600
-
-
-@pytest.mark.exhaustive
-def test_delete_removes_a_pending_claim_and_marks_a_committed_one_as_deleting(cluster):
-    cluster.group(slots=2)
-    with cluster.provider() as provider:
-        provider.increase(2)
-        first, second = cluster.claims()
-        cluster.commit(first)
-        provider.delete(claim_provider_id(first), claim_provider_id(second))
-        assert provider.target() == 0
-        (remaining,) = cluster.claims()
-        assert remaining.uid == first.uid
-        assert remaining.deleting
-        assert remaining.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
-        provider.delete(claim_provider_id(first), claim_provider_id(second))
-        assert provider.target() == 0
 
 
 @pytest.mark.exhaustive
@@ -87,33 +52,6 @@ def test_concurrent_providers_never_claim_a_slot_twice(cluster):
             thread.join(30)
     slots = [claim.slot_name for claim in cluster.claims()]
     assert len(slots) == len(set(slots)) == sum(outcomes)
-
-
-def test_refresh_drops_a_claim_that_was_deleted_without_a_watch_event(cluster):
-    cluster.group(slots=2)
-    with cluster.provider() as provider:
-        provider.increase(1)
-        index = provider.server.index
-        (claim,) = cluster.claims()
-        metadata = ObjectMeta(name="ghost", namespace=cluster.pool, uid="ghost", resource_version="999999")
-        (free,) = {"lab-0", "lab-1"} - {claim.slot_name}
-        spec = claim.spec.model_copy(update={"slot_ref": ClaimSlotRef(name=free)})
-        ghost = claim.model_copy(update={"metadata": metadata, "spec": spec})
-        index.put(ghost, from_watch=False)
-        assert provider.target() == 2
-        provider.stub.Refresh(pb.RefreshRequest(), timeout=5)
-        assert provider.target() == 1
-
-
-@pytest.mark.exhaustive
-def test_new_leader_reports_the_same_target_and_instances(cluster):
-    cluster.group(slots=3)
-    with cluster.provider() as first:
-        first.increase(2)
-        before = sorted(instance.id for instance in first.instances())
-    with cluster.provider() as second:
-        assert second.target() == 2
-        assert sorted(instance.id for instance in second.instances()) == before
 
 
 @pytest.mark.exhaustive

@@ -19,19 +19,10 @@ def delete_on_create(store):
     return delete
 
 
-@pytest.mark.exhaustive
-def test_claim_deleted_before_create_returns_is_not_counted(store, stub, delete_on_create):
-    store.listeners.append(delete_on_create)
-    size_request = pb.NodeGroupTargetSizeRequest(id="lab")
-    for _ in range(40):
-        stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=5)
-        assert stub.NodeGroupTargetSize(size_request, timeout=5).targetSize == 0
-        assert not stub.NodeGroupNodes(pb.NodeGroupNodesRequest(id="lab"), timeout=5).instances
-
-
 def test_slot_of_a_claim_deleted_before_create_returns_is_free(store, stub, delete_on_create):
     store.listeners.append(delete_on_create)
     stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=5)
+    assert stub.NodeGroupTargetSize(pb.NodeGroupTargetSizeRequest(id="lab"), timeout=5).targetSize == 0
     store.listeners.remove(delete_on_create)
     stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=3), timeout=5)
     assert stub.NodeGroupTargetSize(pb.NodeGroupTargetSizeRequest(id="lab"), timeout=5).targetSize == 3

@@ -11,7 +11,6 @@ from harness.faults.injector import Fault, FaultInjector, NameNormalizer, WriteP
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.provider.errors import CallError
-from homelab_autoscaler.provider.state.index import IndexUpdater, PoolIndex
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import (
     LeaderElectionOptions,
@@ -60,9 +59,7 @@ class InProcessManager:
         )
         self.manager.client.transport = self.injector
         # The provider's view of the pool, without the gRPC server.
-        self._index = PoolIndex()
-        self._feed = IndexUpdater(self.manager.cache, self._index, namespace)
-        self._provider_pool = PoolState(self._index, SystemClock(), settings, namespace)
+        self._provider_pool = PoolState(self.manager.client, self.manager.cache, SystemClock(), settings, namespace)
         setup_controllers(self.manager, settings, ControllerOptions(namespace=namespace, **controller_options))
         self.stop = StopSignal()
         self.failure: BaseException | None = None
@@ -104,7 +101,7 @@ class InProcessManager:
 
     def target(self, group: str) -> int | None:
         """Return the target size that Cluster Autoscaler would get, or None if it is not available yet."""
-        if not self._feed.wait_for_sync(self.stop, 0.0, SystemClock()):
+        if not self.manager.cache.wait_for_sync(self.stop, 0.0):
             return None
         with contextlib.suppress(CallError):
             return self._provider_pool.view(group).target

@@ -18,7 +18,6 @@ from harness.cluster import CRDS
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
 from homelab_autoscaler.claim.sources import SOURCES
@@ -26,7 +25,6 @@ from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.scale import Scaler
-from homelab_autoscaler.provider.state.index import PoolIndex
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import Client, ClientConfig, MergePatch, NotFoundError, ServerClock
 from homelab_autoscaler.runtime.client.transport import Reply
@@ -46,7 +44,7 @@ from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.node_agent import KubeletTimings, NodeSpec
 from virtual.activity import ACTIVITY_CHECK
-from virtual.operator import WATCHED_KINDS, FakeLeadership, OperatorKilled, RecordedEvent, VirtualOperator
+from virtual.operator import FakeLeadership, OperatorKilled, RecordedEvent, VirtualOperator
 from virtual.probes import FakeProber
 from virtual.scripts import PowerScript, ScriptRuntime
 from virtual.shuffled import ShuffledOperator
@@ -573,15 +571,9 @@ class VirtualCluster:
     def provider(self) -> tuple[PoolState, Scaler]:
         """Build a new provider view and scaler from the operator's current caches."""
         self.run(0)
-        index = PoolIndex()
         assert self.operator is not None
-        for kind in WATCHED_KINDS:
-            if kind in spotschedules.KINDS:
-                continue
-            for obj in self.operator.cache.of[kind].list():
-                index.put(obj)
         clock = self.operator.clock
-        pool = PoolState(index, clock, self.settings, NAMESPACE)
+        pool = PoolState(self.operator.client, self.operator.cache, clock, self.settings, NAMESPACE)
         pool.protection = self.operator.dependencies.protection
         return pool, Scaler(self.operator.client, pool, clock, self.settings)
 

@@ -124,6 +124,7 @@ class FakeInformer:
     indexers: dict[str, Callable[[Any], Any]] = field(default_factory=dict)
     transform: Callable[[JsonObject], JsonObject] | None = None
     namespace: str | None = None
+    position: tuple[str, int] = ("", 0)
 
     def store(self, key: tuple[str, str], body: JsonObject) -> Any:
         """Transform an object, store it and return it."""
@@ -133,6 +134,7 @@ class FakeInformer:
 
     def changes(self, store: Store) -> Iterator[Any]:
         """Update the cache from the API server's store, and yield an event after each change."""
+        self.position = (str(store.revision), 0)
         collection = store.collection(collection_name(self.kind))
         stored = {tuple(entry.key): entry for entry in collection.items(self.namespace)}
         for key in [key for key in self.objects if key not in stored]:
@@ -237,6 +239,8 @@ class FakeCache:
 
     def lister(self, kind: type[KubeObject]) -> FakeInformer:
         return self.of[kind]
+
+    require_informer = lister
 
 
 class VirtualOperator:

@@ -1,17 +1,17 @@
-"""A pool backed by a `MemoryStore`. Changes reach the index immediately unless `watch_paused` is set."""
+"""A pool backed by a `MemoryStore`. Changes reach the cache immediately unless it is paused."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import timedelta
 
 import pytest
+from provider_harness import MemoryCache
 
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.provider.scale import Scaler
-from homelab_autoscaler.provider.state.index import PoolIndex
 from homelab_autoscaler.provider.state.pool import NodeRef, PoolState
 
 GROUP = "lab"
@@ -22,30 +22,13 @@ class ProviderEnvironment:
     """The provider's state and scaler, with helpers to create objects."""
 
     store: object
-    index: PoolIndex
+    cache: MemoryCache
     pool: PoolState
     scaler: Scaler
     clock: object
     build_slot: object
     build_claim: object
     build_job: object
-    watch_paused: bool = False
-    delayed_events: list = field(default_factory=list)
-
-    def on_event(self, event_type, obj):
-        if self.watch_paused:
-            self.delayed_events.append((event_type, obj))
-        elif event_type == "DELETED":
-            self.index.remove(obj)
-        else:
-            self.index.put(obj)
-
-    def resume_watch(self):
-        """Resume the watch and deliver the delayed events in order."""
-        self.watch_paused = False
-        for event_type, obj in self.delayed_events:
-            self.on_event(event_type, obj)
-        self.delayed_events.clear()
 
     def group(self, name=GROUP, **spec):
         spec.setdefault("nodeReadinessTaints", [])
@@ -105,10 +88,8 @@ class ProviderEnvironment:
 
 @pytest.fixture
 def env(store, clock, settings, make_slot, make_claim, make_job):
-    index = PoolIndex()
-    pool = PoolState(index, clock, settings, "pool")
-    environment = ProviderEnvironment(
-        store, index, pool, Scaler(store, pool, clock, settings), clock, make_slot, make_claim, make_job
+    cache = MemoryCache(store)
+    pool = PoolState(store, cache, clock, settings, "pool")
+    return ProviderEnvironment(
+        store, cache, pool, Scaler(store, pool, clock, settings), clock, make_slot, make_claim, make_job
     )
-    store.listeners.append(environment.on_event)
-    return environment

@@ -72,7 +72,7 @@ def test_booting_claim_with_a_registered_node_is_kept(env):
 
 def test_claim_is_kept_when_its_node_registers_before_the_watch_event(env):
     populate(env, "booting")
-    env.watch_paused = True
+    env.cache.paused = True
     env.node("lab-0", ready="False", created=env.later(60))
     assert decrease_error(env, -1).code is ErrorCode.FAILED_PRECONDITION
     assert env.target() == 1
@@ -149,8 +149,8 @@ def test_unreachable_api_server_returns_unavailable(env):
 
 def test_target_decreases_before_the_watch_event_arrives(env):
     populate(env, "pending", "booting")
-    env.watch_paused = True
+    env.cache.paused = True
     env.scaler.decrease("lab", -2)
     assert env.target() == 0
-    env.resume_watch()
+    env.cache.resume()
     assert env.target() == 0

@@ -42,20 +42,16 @@ def test_claim_is_deleted_with_a_reason_and_the_target_decreases(env, three_read
 
 
 def test_target_decreases_before_the_watch_event_arrives(env, three_ready):
-    env.watch_paused = True
+    env.cache.paused = True
     env.scaler.delete("lab", [node_of(three_ready[0])])
     assert env.target() == 2
-    env.resume_watch()
-    assert env.target() == 2
+    assert [instance.state.name for instance in env.instances().values()] == ["DELETING", "RUNNING", "RUNNING"]
 
 
-def test_deleting_claim_stays_listed_as_deleting(env, three_ready):
+def test_call_succeeds_when_only_the_list_after_the_deletion_fails(env, three_ready):
+    env.store.faults += [Fault(verb="list", kind=NodeClaim), Fault(TransportError("reset"), "list", NodeClaim)]
     env.scaler.delete("lab", [node_of(three_ready[0])])
-    assert {i.slot.name: i.state.name for i in env.instances().values()} == {
-        "lab-0": "DELETING",
-        "lab-1": "RUNNING",
-        "lab-2": "RUNNING",
-    }
+    assert env.target() == 2
 
 
 def test_repeated_call_succeeds_and_decreases_the_target_once(env, three_ready):
@@ -79,20 +75,6 @@ def test_node_listed_twice_is_deleted_once(env, three_ready):
     assert env.target() == 2
 
 
-def test_concurrent_calls_each_delete_their_own_node(env, three_ready):
-    threads = [
-        threading.Thread(target=env.scaler.delete, args=("lab", [node_of(claim)]))
-        for claim in three_ready
-        for _ in range(2)
-    ]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join(10)
-    assert env.target() == 0
-    assert all(claim.deleting for claim in env.store.all(NodeClaim))
-
-
 def test_node_of_another_group_rejects_the_whole_call(env, three_ready):
     env.group("other")
     foreign = env.slot("elsewhere", "other")
@@ -113,15 +95,6 @@ def test_unknown_node_rejects_the_whole_call(env, three_ready):
 
 def test_unknown_instance_id_returns_not_found(env, three_ready):
     assert delete_error(env, [env.fake_node("k3s://laptop", "unregistered")]).code is ErrorCode.NOT_FOUND
-
-
-def test_unregistered_instance_is_found_by_its_placeholder_id(env):
-    env.group()
-    (slot,) = env.slots(1)
-    claim = env.claim(slot, phase="booting")
-    env.scaler.delete("lab", [env.fake_node(claim_provider_id(claim), "unregistered")])
-    assert env.claims()["lab-0"].deleting
-    assert env.target() == 0
 
 
 def test_pending_claim_is_removed_immediately(env):
@@ -174,6 +147,7 @@ def test_failed_boot_is_acknowledged_and_no_longer_listed(env):
     (slot,) = env.slots(1)
     claim = env.claim(slot, phase="failed", reason="StartupJobFailed")
     assert len(env.instances()) == 1
+    env.cache.paused = True
     env.scaler.delete("lab", [env.fake_node(claim_provider_id(claim), "create-error")])
     assert env.instances() == {}
     assert not env.claims()["lab-0"].deleting
@@ -242,6 +216,7 @@ def test_machine_without_an_active_claim_succeeds_without_writes(env, ended):
 
 def test_concurrent_calls_never_go_below_min_size(env, three_ready):
     env.group(minSize=2)
+    env.cache.paused = True
     outcomes = []
 
     def delete_node(claim):

@@ -25,23 +25,25 @@ def increase_error(env, delta, group="lab"):
     return caught.value
 
 
-def test_claims_are_created_before_the_call_returns(env):
-    env.group()
-    env.slots(3)
-    env.scaler.increase("lab", 2)
-    assert len(env.requested_slots()) == 2
-    assert env.target() == 2
-
-
 def test_target_includes_new_claims_before_the_watch_event_arrives(env):
     env.group()
     env.slots(3)
-    env.watch_paused = True
+    env.cache.paused = True
     env.scaler.increase("lab", 2)
     assert env.target() == 2
     assert len(env.instances()) == 2
-    env.resume_watch()
-    assert env.target() == 2
+    env.store.erase(env.claims()["lab-0"])
+    env.cache.resume()
+    assert env.target() == 1
+
+
+def test_target_follows_the_cache_after_an_etcd_restore(env):
+    env.group()
+    env.slots(1)
+    env.cache.paused = True
+    env.scaler.increase("lab", 1)
+    env.cache.position = ("1", 1)
+    assert env.target() == 0
 
 
 def test_claim_records_call_group_and_default_provision_time(env, clock):
@@ -84,9 +86,10 @@ def test_too_few_free_slots_rejects_the_call_with_a_reason_per_slot(env):
     assert env.requested_slots() == []
 
 
-def test_max_size_is_never_exceeded(env):
+def test_repeated_call_with_a_lagging_cache_never_exceeds_max_size(env):
     env.group(maxSize=2)
     env.slots(4)
+    env.cache.paused = True
     env.scaler.increase("lab", 2)
     error = increase_error(env, 1)
     assert error.code is ErrorCode.FAILED_PRECONDITION
@@ -120,9 +123,7 @@ def test_slot_is_avoided_for_a_while_after_a_failed_boot(env, clock, age, first,
     failed = {"name": "x", "uid": "x", "phase": "failed", "attempt": 1, "lastFailureAt": format_time(clock.now())}
     env.slot("cheap", status={"lastClaim": failed})
     env.slot("other", pricing={"hourlyRate": "0.50"})
-    env.pool.view("lab")
     clock.step(age)
-    env.pool.refresh()
     view = env.pool.view("lab")
     assert (view.free[0].name, view.max_size) == (first, max_size)
 
@@ -175,7 +176,6 @@ def make_duplicate_node_name(env, slot):
 def make_device_taken(env, slot):
     power = {"ipmi": {"address": "bmc", "secretName": "bmc"}}
     env.store.change(slot, {"spec": {"power": power}})
-    assert env.pool.view("lab").max_size == 2  # The next change is in another pool, and must reach this view.
     env.store.change(
         env.slot("twin", "other", power=power), {"metadata": {"creationTimestamp": "2020-01-01T00:00:00Z"}}
     )
@@ -223,7 +223,6 @@ def test_slot_without_attempts_left_is_free_again_after_the_cooldown(env, clock,
     make_exhausted(env, slot)
     assert env.pool.view("lab").max_size == 0
     clock.step(settings.exhausted_after)
-    env.pool.refresh()
     assert env.pool.view("lab").max_size == 1
     env.scaler.increase("lab", 1)
 
@@ -239,7 +238,7 @@ def test_slot_is_free_after_its_pending_shutdown_job_succeeds(env):
 def test_stale_watch_does_not_cause_a_second_claim_for_a_slot(env):
     env.group()
     (slot, _other) = env.slots(2)
-    env.watch_paused = True
+    env.cache.paused = True
     env.claim(slot)
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == ["lab-1"]
     assert env.target() == 2
@@ -248,7 +247,7 @@ def test_stale_watch_does_not_cause_a_second_claim_for_a_slot(env):
 def test_stale_watch_does_not_cause_a_claim_for_a_reclaimed_machine(env):
     env.group()
     (slot,) = env.slots(1)
-    env.watch_paused = True
+    env.cache.paused = True
     env.reclaim(slot)
     assert "reclaimed by its owner" in increase_error(env, 1).message
 
@@ -329,18 +328,23 @@ def test_failure_to_list_claims_returns_unavailable(env):
 
 
 def test_claims_are_rolled_back_when_the_client_has_stopped_waiting(env):
+    def pause_cache_and_give_up():
+        env.cache.paused = True
+        return False
+
     env.group()
     env.slots(2)
     with pytest.raises(CallError) as caught:
-        env.scaler.increase("lab", 2, is_active=lambda: False)
+        env.scaler.increase("lab", 2, is_active=pause_cache_and_give_up)
     assert caught.value.code is ErrorCode.DEADLINE_EXCEEDED
     assert env.store.all(NodeClaim) == []
     assert env.target() == 0
 
 
-def test_concurrent_increases_never_exceed_the_free_slots(env):
+def test_concurrent_increases_with_a_lagging_cache_claim_each_slot_once(env):
     env.group()
     env.slots(5)
+    env.cache.paused = True
     outcomes = []
 
     def increase():
@@ -355,7 +359,7 @@ def test_concurrent_increases_never_exceed_the_free_slots(env):
     for thread in threads:
         thread.join(10)
     assert sorted(outcomes) == [0, 0, 2, 2]
-    assert env.target() == 4
+    assert env.target() == len(env.claims()) == len(env.store.all(NodeClaim)) == 4
 
 
 def test_scheduled_slot_is_free_only_while_its_window_is_open(env, clock):
@@ -368,22 +372,10 @@ def test_scheduled_slot_is_free_only_while_its_window_is_open(env, clock):
     )
     assert env.pool.view("lab").max_size == 0
     clock.step(3600)
-    env.pool.refresh()
     assert env.pool.view("lab").max_size == 1
     clock.step(90 * 60)
-    env.pool.refresh()
     assert env.pool.view("lab").max_size == 0
     assert "the next window opens 2026-03-05T13:00:00Z" in increase_error(env, 1).message
-
-
-def test_creating_or_deleting_a_schedule_takes_effect_immediately(env):
-    env.group()
-    (slot,) = env.slots(1)
-    assert env.pool.view("lab").max_size == 1
-    schedule = env.schedule(slot, opens="13:00", closes="14:30")
-    assert env.pool.view("lab").max_size == 0
-    env.store.delete(type(schedule), schedule.name, schedule.namespace)
-    assert env.pool.view("lab").max_size == 1
 
 
 def test_claimed_machine_still_counts_after_its_window_closes(env, clock):

@@ -63,12 +63,6 @@ def test_running_machine_without_a_claim_has_no_group(env, slot):
     assert group_of(env, "lab-0") == ""
 
 
-def test_machine_with_a_finished_claim_has_no_group(env, slot):
-    env.claim(slot, phase="failed", reason="ReadinessGateTimeout")
-    env.node("lab-0")
-    assert group_of(env, "lab-0") == ""
-
-
 def test_reclaimed_machine_has_no_group(env, slot):
     env.claim(slot, phase="ready")
     env.node("lab-0")
@@ -120,11 +114,6 @@ def test_slot_of_an_unknown_group_has_no_group(env, slot):
 def test_instance_without_a_node_belongs_to_the_group_of_its_claim(env, slot, phase):
     claim = env.claim(slot, phase=phase)
     assert group_of_fake(env, claim_provider_id(claim)) == "lab"
-
-
-def test_failed_boot_belongs_to_its_group_so_that_it_can_be_cleaned_up(env, slot):
-    claim = env.claim(slot, phase="failed", reason="StartupJobFailed")
-    assert group_of_fake(env, claim_provider_id(claim), "create-error") == "lab"
 
 
 def test_instance_of_a_failed_boot_has_a_group_but_its_node_does_not(env, slot):

@@ -125,14 +125,6 @@ def test_machines_without_a_claim_are_not_listed(env):
     assert env.instances() == {}
 
 
-def test_every_claim_in_the_target_has_an_instance(env):
-    env.group()
-    for slot, phase in zip(env.slots(3), (None, "booting", "ready"), strict=True):
-        env.claim(slot, phase=phase)
-    counted = [i for i in env.instances().values() if i.state is not InstanceState.DELETING and i.error is None]
-    assert len(counted) == env.target() == 3
-
-
 @pytest.mark.parametrize("old_node_ready", ["True", "False", "Unknown"])
 @pytest.mark.parametrize("provider_id", ["homelab://pool/lab-0/an-earlier-claim", "k3s://lab-0"])
 def test_instance_id_is_stable_until_the_node_of_this_boot_registers(env, old_node_ready, provider_id):

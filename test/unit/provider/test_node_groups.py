@@ -101,7 +101,7 @@ def test_group_ids_include_the_namespace_when_all_namespaces_are_served(env, clo
     env.slots(1)
     env.store.put(Group.from_json({"metadata": {"name": "lab", "namespace": "attic"}, "spec": {}}))
     env.store.put(env.build_slot("old", "lab", namespace="attic"))
-    pool = PoolState(env.index, clock, settings, None)
+    pool = PoolState(env.store, env.cache, clock, settings, None)
     assert [view.id for view in pool.views()] == ["attic/lab", "pool/lab"]
     assert [slot.name for slot in pool.view("attic/lab").slots] == ["old"]
 
@@ -120,43 +120,9 @@ def test_debug_text_lists_free_and_unavailable_slots(env):
     assert text == "2 slots, 0 requested, 1 free; not free: a: it is paused (spec.paused)"
 
 
-def test_change_in_one_group_keeps_the_cached_view_of_another(env):
-    env.group("a")
-    env.group("b")
-    (slot,) = env.slots(1, "a")
-    env.slots(1, "b")
-    cached = env.pool.view("b")
-    env.claim(slot)
-    assert env.pool.view("b") is cached
-    assert env.pool.view("a").target == 1
-
-
-def test_node_heartbeat_keeps_the_cached_view(env):
-    env.group()
-    (slot,) = env.slots(1)
-    env.claim(slot, phase="ready")
-    node = env.node("lab-0", provider_id="k3s://lab-0")
-    cached = env.pool.view("lab")
-    heartbeat = {"type": "Ready", "status": "True", "reason": "", "lastHeartbeatTime": "2026-03-04T12:05:00Z"}
-    env.store.change(node, {"status": {"conditions": [heartbeat]}})
-    assert env.pool.view("lab") is cached
-
-
 def test_two_claims_of_one_slot_count_as_one_machine(env):
     env.group("a")
     slot = env.slot("w1", "a")
     env.claim(slot, phase="booting")
     env.claim(slot, name="by-hand")
     assert sizes(env) == {"a": (0, 1, 1)}
-
-
-def test_repeated_refresh_changes_neither_sizes_nor_claims(env):
-    env.group("a")
-    first, _ = env.slots(2, "a")
-    env.claim(first, phase="ready")
-    before = sizes(env)
-    stored = [entry.to_json() for entry in env.claims().values()]
-    for _ in range(600):
-        env.pool.refresh()
-    assert sizes(env) == before
-    assert [entry.to_json() for entry in env.claims().values()] == stored
