@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_autoscaler.claim.create import ClaimFactory
-from homelab_autoscaler.controllers.api_denials import DenialReporter
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
 from homelab_autoscaler.slot.pod_policy import PodPolicy
@@ -72,7 +71,6 @@ class ControllerDependencies(Dependencies):
 
     Attributes:
         claim_factory: Creates and releases claims.
-        denial_reporter: Wraps each reconciler, to report and retry the requests that the API server denies.
     """
 
     options: ControllerOptions
@@ -87,4 +85,3 @@ class ControllerDependencies(Dependencies):
     ) -> None:
         super().__init__(manager, settings, options, schedules, intent_rows)
         self.claim_factory = ClaimFactory(self.client, self.clock, settings, self.cached.groups.get)
-        self.denial_reporter = DenialReporter(self)

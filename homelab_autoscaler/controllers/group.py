@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
-
-import structlog
 
 from homelab_api import names
 from homelab_api.conditions import Severity, find_condition, merge_conditions, new_condition, without_conditions
@@ -24,11 +21,10 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.claim.wording import is_failure
-from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import activity, events
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, keeps_failing
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
@@ -39,7 +35,6 @@ from homelab_autoscaler.phase.history import has_booted_after
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
-from homelab_autoscaler.runtime.cache import CacheNotStartedError
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
@@ -53,7 +48,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.slot.freeze import ActiveFreeze
 
-log = structlog.get_logger(__name__)
 
 _AUTOSCALER_CONDITIONS: Final = (
     GroupCondition.NO_CAPACITY,
@@ -83,10 +77,8 @@ class GroupReconciler:
                 if should_stop:
                     return Result()
         except ApiError as error:
-            if not keeps_failing(error):
+            if not error.is_persistent:  # After a denial, update the status anyway.
                 raise
-            # Update the status anyway, because its RequestDenied condition reports the denial.
-            log.warning("API server denied the finalizer update of a Group", group=group.name, error=str(error))
         now = self._deps.clock.now()
         active_freeze = find_active_freeze(group, now, dry_run=self._deps.options.dry_run)
         self._update_status(group, slots, claims, active_freeze)
@@ -144,7 +136,6 @@ class GroupReconciler:
             *self._mass_failure_conditions(group, pool_claims(node_slots(slots), self._deps.cached.claims)),
             *(autoscaler_calls.conditions(group.status.conditions) if autoscaler_calls is not None else []),
             *self._startup_taint_conditions(group),
-            *self._denial_conditions(group),
             *invalid_spec_conditions(group),
         ]
 
@@ -194,34 +185,6 @@ class GroupReconciler:
         self._deps.recorder.event(group, "Normal", events.UNFROZEN, message)
         return [new_condition(GroupCondition.FROZEN, False, "Unfrozen", message)]
 
-    def _denial_conditions(self, group: Group) -> list[Condition]:
-        """Return the RequestDenied condition, which reports requests of the operator that the API server denied.
-
-        It covers requests for this Group, and requests that belong to no particular slot (`GLOBAL_KEY`).
-        """
-        existing = find_condition(group.status.conditions, GroupCondition.REQUEST_DENIED)
-        for key in (group_denial_key(group.namespace, group.name), GLOBAL_KEY):
-            denials = self._deps.denials.visible_denials(key)
-            if denials:
-                message = details = self._deps.denials.summary(key)
-                if denials[0].namespace not in {"", group.namespace}:  # The pool's readers may not see that namespace.
-                    message = "a request in another namespace has been denied. The operator's log has the details"
-                if existing is None or (existing.status, existing.reason) != ("True", denials[0].reason):
-                    log.warning("API server denied a request", group=group.name, message=details)
-                    self._deps.recorder.event(group, "Warning", events.REQUEST_DENIED, message, dedupe=(message,))
-                return [new_condition(GroupCondition.REQUEST_DENIED, True, denials[0].reason, message)]
-        # Denials are kept in memory. Just after a restart, having none does not prove that the problem is fixed.
-        if existing is not None and self._deps.denials.is_warmed_up:
-            return [
-                new_condition(
-                    GroupCondition.REQUEST_DENIED,
-                    False,
-                    "Accepted",
-                    "the API server accepts the operator's requests again",
-                )
-            ]
-        return []
-
     def _sync_finalizer(self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim]) -> bool:
         """Keep the finalizer only while a machine of the pool may still need the Group's settings.
 
@@ -266,8 +229,7 @@ def _ready_condition(group: Group, slots: Sequence[Node], conditions: Sequence[C
     GitOps tools may wait for a Group before they apply its slots.
     """
     for entry in conditions:
-        blocks_operator = entry.type in {GroupCondition.FROZEN, GroupCondition.REQUEST_DENIED}
-        if blocks_operator and GroupCondition.severity(entry) is Severity.PROBLEM:
+        if entry.type == GroupCondition.FROZEN and GroupCondition.severity(entry) is Severity.PROBLEM:
             return new_condition(GroupCondition.READY, False, entry.type, entry.message)
     if slots:
         return new_condition(GroupCondition.READY, True, "SlotsFound", "")
@@ -320,25 +282,11 @@ def _has_failed_shutdown(slot: Node) -> bool:
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the group controller."""
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace
-    controller = (
+    (
         ControllerBuilder(manager, "group")
         .for_(Group, namespace=namespace)
         .watches(Node, mappers.group_of_slot, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.group_of_claim, namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, mappers.groups_of_node, in_informer_thread=True)
-        .complete(deps.denial_reporter.wrap(GroupReconciler(deps), "group", _denial_key))
+        .complete(ErrorReporter(deps, GroupReconciler(deps), deps.cached.groups.get))
     )
-
-    def on_denial_change(key: DenialKey) -> None:
-        # Every Group reports the denials that are unrelated to any slot.
-        if key == GLOBAL_KEY:
-            # A request can be denied during startup. Every Group is reconciled once the cache has started.
-            with suppress(CacheNotStartedError):
-                for group in deps.cached.groups.list():
-                    controller.enqueue(Request(group.namespace, group.name))
-
-    deps.denials.on_change = on_denial_change
-
-
-def _denial_key(request: Request) -> DenialKey:
-    return group_denial_key(request.namespace, request.name)

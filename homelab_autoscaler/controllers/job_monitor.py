@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.monitor import monitor_operation
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
@@ -118,6 +118,6 @@ def setup(manager: Manager, deps: ControllerDependencies, reconciler: JobMonitor
         .watches(Job, only_tracked(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, only_tracked(mappers.slot_of_reclaim), namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers, rate_limiter=ExponentialLimiter(MIN_RETRY_DELAY, MAX_RETRY_DELAY))
-        .complete(deps.denial_reporter.wrap(reconciler, "operation", slot_denial_key))
+        .complete(ErrorReporter(deps, reconciler))
     )
     reconciler.attach(controller.enqueue)

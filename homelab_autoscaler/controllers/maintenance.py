@@ -12,8 +12,8 @@ import structlog
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.claim.create import SlotUnavailableError
-from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.maintenance.plan import machine_to_wake, plan_wakes, wake_intent
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
@@ -67,14 +67,11 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         )
         return [request for slot in slots if slot for request in mappers.group_of_slot(slot)]
 
-    reconciler = deps.denial_reporter.wrap(
-        MaintenanceReconciler(deps), "maintenance", lambda request: group_denial_key(request.namespace, request.name)
-    )
     (
         ControllerBuilder(manager, "maintenance")
         .for_(Group, predicate=pool_changed, namespace=namespace)
         .watches(Node, mappers.group_of_slot, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.group_of_claim, namespace=namespace, in_informer_thread=True)
         .watches(ScheduledMachine, group_of_schedule, namespace=deps.options.schedule_namespace)
-        .complete(reconciler)
+        .complete(ErrorReporter(deps, MaintenanceReconciler(deps), deps.cached.groups.get))
     )

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.demand.pod_fit.device_summaries import SliceSummary
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.memory import (
     mark_pool_member,
@@ -112,7 +112,7 @@ def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) 
         .watches(CoreNode, EventMappers(deps.cached).slots_of_node, in_informer_thread=True)
         .watches(Group, EventMappers(deps.cached).slots_of_group, pool_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
-        .complete(deps.denial_reporter.wrap(NodeMemoryReconciler(deps, workloads), "node-memory", slot_denial_key))
+        .complete(ErrorReporter(deps, NodeMemoryReconciler(deps, workloads)))
     )
 
     def on_slice_change(obj: KubeObject | None) -> None:

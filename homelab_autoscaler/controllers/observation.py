@@ -11,11 +11,10 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.energy.accounting import power_unknown_since
-from homelab_autoscaler.lifecycle.api_denials import retry_delay
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
@@ -56,7 +55,7 @@ class ObservationReconciler:
             return Result()
         # Another writer changed the slot first, which usually triggers another reconcile. Requeue anyway, because this
         # controller has no periodic resync.
-        return Result(requeue_after=retry_delay(self._deps.settings.requeue_delay))
+        return Result(requeue_after=self._deps.settings.requeue_delay)
 
     def _conditions(self, snapshot: SlotSnapshot) -> list[Condition]:
         changes = [*conditions.node_conditions(snapshot), conditions.autoscaler_condition(snapshot)]
@@ -136,5 +135,5 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
             duplicate_ids.including_duplicates(EventMappers(deps.cached).slots_of_node),
             in_informer_thread=True,
         )
-        .complete(deps.denial_reporter.wrap(reconciler, "observation", slot_denial_key))
+        .complete(ErrorReporter(deps, reconciler))
     )

@@ -22,7 +22,7 @@ from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import INIT_REQUESTER, MANUAL, SOURCES, awaits_power_test
 from homelab_autoscaler.claim.takeover import Takeover
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, patch_metadata
@@ -113,5 +113,5 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "power-test")
         .for_(Node, predicate=only_slots_under_test, namespace=deps.options.namespace)
-        .complete(deps.denial_reporter.wrap(PowerCycleTestReconciler(deps), "power-test", slot_denial_key))
+        .complete(ErrorReporter(deps, PowerCycleTestReconciler(deps)))
     )

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_api.v2alpha1.probe import Probe, ProbeState, ProbeStatus
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
@@ -127,6 +127,6 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         ControllerBuilder(manager, "probe")
         .for_(Node, namespace=namespace)
         .watches(NodeClaim, EventMappers(deps.cached).slot_of_claim, namespace=namespace, in_informer_thread=True)
-        .complete(deps.denial_reporter.wrap(reconciler, "probe", slot_denial_key))
+        .complete(ErrorReporter(deps, reconciler))
         .enqueue
     )

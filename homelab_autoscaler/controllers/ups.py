@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Group, UpsState, UpsStatus
-from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.group import write_group_status
-from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.freeze import find_active_freeze
@@ -59,7 +58,7 @@ class UpsReconciler:
         try:
             self._write(group, updated)
         except ApiError as error:
-            if is_persistent_error(error):  # The pool must not wait for a write that will not succeed.
+            if error.is_persistent:  # The pool must not wait for a write that will not succeed.
                 deps.operator.checked_ups.add((group.namespace, group.name))
             raise
         if updated.status == group.status:  # After a write, the guards wait until the cache shows it.
@@ -92,13 +91,10 @@ def _with_status(group: Group, **fields: object) -> Group:
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the UPS controller."""
     has_ups = objects(lambda group: group.spec.ups is not None or group.status.ups is not None)
-    reconciler = deps.denial_reporter.wrap(
-        UpsReconciler(deps), "ups", lambda request: group_denial_key(request.namespace, request.name)
-    )
     controller = (
         ControllerBuilder(manager, "ups")
         .for_(Group, predicate=has_ups, namespace=deps.options.namespace)
-        .complete(reconciler)
+        .complete(ErrorReporter(deps, UpsReconciler(deps), deps.cached.groups.get))
     )
     if deps.options.ups_reader is not None:
         deps.options.ups_reader.subscribe(lambda namespace, name: controller.enqueue(Request(namespace, name)))

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.status import ClaimStatusWriter
-from homelab_autoscaler.lifecycle.api_denials import ApiDenials, retry_delay
+from homelab_autoscaler.lifecycle.api_errors import observe_response
 from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
@@ -44,9 +44,11 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
+    from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, LastError
+    from homelab_autoscaler.lifecycle.guards.base import DeniedJob
     from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Manager
+    from homelab_autoscaler.runtime import Manager, Request
     from homelab_autoscaler.settings import Settings
 
 
@@ -82,7 +84,8 @@ class Dependencies:
         cached: The objects in the informer caches.
         operator: What guards and claim sources read in addition to a snapshot.
         protection: Decides which nodes must not be changed or powered off.
-        denials: Tracks the requests that the API server denies, so that they can be reported.
+        last_errors: The API error of each controller and request whose last reconcile had one.
+        denied_jobs: The last Job of each slot that was rolled back because of a denial.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `drainer`.
         unlaunched: The startups that have recorded a pending shutdown but have not created their Job.
         node_deleter: Decides whether the Node of a machine that is off is kept, and otherwise deletes it.
@@ -112,9 +115,9 @@ class Dependencies:
         )
 
         # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
-        self.denials = ApiDenials(clock, settings.retry_interval, settings.idle_resync)
-        client.on_response(self.denials.observe)
-        cache.add_error_observer(self.denials.observe_watch_error)
+        self.last_errors: dict[tuple[ErrorReporter, Request], LastError] = {}
+        client.on_response(observe_response)
+        self.denied_jobs: dict[tuple[str, str], DeniedJob] = {}
         self.heartbeats = HeartbeatTracker(client, clock, settings.heartbeat_timeout)
         self.probed_slots: ProbedSlots = {}
         self.pods = JobPodInspector(client, settings)
@@ -158,7 +161,7 @@ class Dependencies:
 
     def after_requeue_delay(self, now: datetime) -> datetime:
         """Return the requeue time for a change that is expected shortly. Its watch event normally comes first."""
-        return now + timedelta(seconds=retry_delay(self.settings.requeue_delay))
+        return now + timedelta(seconds=self.settings.requeue_delay)
 
     def after_retry_interval(self, now: datetime) -> datetime:
         """Return the requeue time for a change that may cause no watch event."""

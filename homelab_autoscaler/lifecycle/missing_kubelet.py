@@ -12,13 +12,12 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import find_condition
 from homelab_api.driver_catalog import is_relay
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Reason, SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
-from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.power.request import PowerAction
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -31,28 +30,14 @@ MESSAGE: Final = (
 _HOST_MESSAGE: Final = (
     "the kubelet is not running, but guests may be, so the operator does not power the machine off. Check the machine"
 )
-_DENIED_MESSAGE: Final = (
-    "the API server denied the startup Job, and the operator cannot confirm that the machine stayed off. Allow the "
-    "Job, then claim the machine again"
-)
 
 
 def describe(snapshot: SlotSnapshot) -> tuple[str, str]:
     """Return the reason and the message of the conditions."""
-    claim = snapshot.owning_claim
-    if claim and _was_job_denied(claim):  # A restart has lost the evidence that no Job was created.
-        return REASON if snapshot.slot.spec.probe is None else PROBE_FAILED, _DENIED_MESSAGE
     if snapshot.slot.spec.probe is None:
         return REASON, _HOST_MESSAGE if snapshot.is_host else MESSAGE
     fix = "If it is on, check spec.probe and the network"
     return PROBE_FAILED, f"{snapshot.unusable_reason}, so the operator does not power it off. {fix}"
-
-
-def _was_job_denied(claim: NodeClaim) -> bool:
-    denial = claim.condition(ClaimCondition.REQUEST_DENIED)
-    if denial is None or denial.status != "True" or claim.status.job_name:
-        return False
-    return startup_job_name(claim.name, claim.uid) in denial.message
 
 
 def is_overdue(snapshot: SlotSnapshot, settings: Settings) -> bool:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from homelab_autoscaler.lifecycle.api_denials import denial_reason, is_persistent_error, retry_delay
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, deadline
 
 if TYPE_CHECKING:
@@ -80,15 +79,15 @@ class StepRunner:
     @property
     def has_transient_error(self) -> bool:
         """Whether a step has failed that will probably succeed on a retry."""
-        return not all(map(is_persistent_error, self._errors.values()))
+        return not all(error.is_persistent for error in self._errors.values())
 
     @property
     def retry_after(self) -> float | None:
         """Seconds after which to repeat the steps, or None if all have succeeded."""
         if any(map(is_stale_read, self._errors.values())):
-            return retry_delay(_STALE_RETRY_DELAY)
+            return _STALE_RETRY_DELAY
         if self.has_transient_error:
-            return retry_delay(_ERROR_RETRY_DELAY)
+            return _ERROR_RETRY_DELAY
         return _DENIAL_RETRY_DELAY if self._errors else None
 
     def describe_failures(self, *steps: Step) -> str:
@@ -97,7 +96,7 @@ class StepRunner:
         The server's message is left out. It can differ on each retry, and each new status triggers another retry.
         """
         return "; ".join(
-            f"cannot {step} ({denial_reason(error) if is_persistent_error(error) else error.reason})"
+            f"cannot {step} ({error.reason})"
             for step, error in self._errors.items()
             if (not steps or step in steps) and not is_stale_read(error)
         )

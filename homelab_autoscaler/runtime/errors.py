@@ -94,9 +94,9 @@ class ApiError(Exception):
         return self.status in _NOT_UNDERSTOOD_CODES
 
     @property
-    def webhook_unreachable(self) -> bool:
-        """Whether the API server could not call a required admission webhook."""
-        return self.status >= 500 and "failed calling webhook" in self.message
+    def is_persistent(self) -> bool:
+        """Whether an immediate retry is pointless: the request was denied, or an admission webhook is unreachable."""
+        return self.refused or (self.status >= 500 and "failed calling webhook" in self.message)
 
     @property
     def namespace_terminating(self) -> bool:

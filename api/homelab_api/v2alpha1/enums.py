@@ -247,7 +247,6 @@ class ClaimCondition(ConditionType):
     LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
     STARTUP_PAUSED = "StartupPaused", Polarity.NOTICE_IF_TRUE
     WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken", "ActivityUnknown"
-    REQUEST_DENIED = "RequestDenied", Polarity.PROBLEM_IF_TRUE
     JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
     """Why the last Job failed, as reported by its power driver or by Kubernetes."""
     JOB_LOST = "JobLost", Polarity.PROBLEM_IF_TRUE
@@ -305,7 +304,6 @@ class GroupCondition(ConditionType):
     READY = "Ready", Polarity.NEUTRAL
     # A mass failure: more than half of the pool's ready machines lost their heartbeat at about the same time.
     MASS_FAILURE = "MassFailure", Polarity.PROBLEM_IF_TRUE
-    REQUEST_DENIED = "RequestDenied", Polarity.PROBLEM_IF_TRUE
     NO_CAPACITY = "NoCapacity", Polarity.PROBLEM_IF_TRUE
     INVALID_MAINTENANCE = "InvalidMaintenance", Polarity.PROBLEM_IF_TRUE
     STARTUP_TAINT_UNKNOWN = "StartupTaintUnknown", Polarity.PROBLEM_IF_TRUE

@@ -31,7 +31,7 @@ from homelab_autoscaler.controllers.claim.cleanup import (
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_requests
-from homelab_autoscaler.lifecycle.api_denials import DenialKey
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.intent import Intent, Release, expiry_intent
 from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
@@ -319,13 +319,13 @@ def _find_exceeded_startup_limit(
 def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure:
     """Return the failure for a missed deadline, with every known cause in its message."""
     requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
-    denial_message = deps.denials.summary(DenialKey(*snapshot.key))
     message = f"the machine was not ready {format_duration(snapshot.now - requested_at)} after it was requested"
     lock_message = _describe_delaying_lock(deps.locks, deps.settings, snapshot, claim)
     if lock_message:
         return Failure(Reason.SLOT_LOCKED, f"{message}: {lock_message}")
-    if denial_message:
-        message += f": {denial_message}"
+    for entry in snapshot.slot.status.conditions:
+        if entry.type == SlotCondition.REQUEST_DENIED or entry.reason == events.JOB_CANNOT_START:
+            message += f": {entry.message}"
     if is_condition_true(claim, ClaimCondition.JOB_LOST):
         message += f"; Job {claim.status.job_name} was killed or was deleted before the operator saw its result"
     deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None

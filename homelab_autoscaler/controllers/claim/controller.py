@@ -14,7 +14,7 @@ from homelab_autoscaler.controllers.claim.active import ending_intent, pause_in_
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none, patch_metadata
 
 if TYPE_CHECKING:
@@ -64,10 +64,9 @@ class ClaimReconciler:
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the claim controller."""
 
-    def denial_key(request: Request) -> DenialKey:
-        """Return the slot on which to report requests that the API server denies during this reconcile."""
-        claim = deps.cached.claims.get(request.name, request.namespace)
-        return GLOBAL_KEY if claim is None else DenialKey(claim.namespace, claim.slot_name)
+    def find_slot(name: str, namespace: str) -> Node | None:
+        claim = deps.cached.claims.get(name, namespace)
+        return deps.cached.slots.get(claim.slot_name, namespace) if claim else None
 
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     (
@@ -79,7 +78,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(Group, mappers.claims_of_group, predicate=freeze_or_power_cut_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
-        .complete(deps.denial_reporter.wrap(ClaimReconciler(deps), "claim", denial_key))
+        .complete(ErrorReporter(deps, ClaimReconciler(deps), find_slot))
     )
 
 

@@ -23,7 +23,7 @@ from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machi
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, retry_delay
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, report_on
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_cancelled_if_stuck
 from homelab_autoscaler.runtime import (
@@ -98,10 +98,8 @@ class IdleReconciler:
                     has_released = self._release(view, candidate)
                     delays.append(deps.settings.requeue_delay if has_released else deps.settings.retry_interval)
             except ApiError as error:  # The other machines must not stay on because of this one.
-                log.info("could not update idle claim", claim=candidate.claim.name, error=str(error))
-                delays.append(
-                    deps.settings.retry_interval if error.refused else retry_delay(deps.settings.requeue_delay)
-                )
+                report_on(candidate.slot, error)
+                delays.append(deps.settings.retry_interval if error.refused else deps.settings.requeue_delay)
                 for pod in seen_pods.values():
                     if pod.state.node_name == candidate.slot.spec.kubernetes_node_name:
                         self.observe(pod)
@@ -226,7 +224,7 @@ def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) 
     for kind in (Group, Node, NodeClaim, NodeReclaim):
         predicate = pool_changed if kind is Group else None
         builder.watches(kind, requests, predicate, namespace=deps.options.namespace, in_informer_thread=True)
-    controller = builder.complete(deps.denial_reporter.wrap(reconciler, "idle", lambda _: GLOBAL_KEY))
+    controller = builder.complete(ErrorReporter(deps, reconciler, lambda *_: None))
 
     def on_change(obj: KubeObject | None) -> None:
         reconciler.observe(obj)

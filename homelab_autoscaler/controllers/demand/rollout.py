@@ -8,8 +8,6 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-import structlog
-
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
@@ -17,7 +15,7 @@ from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, retry_delay
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, report_on
 from homelab_autoscaler.lifecycle.events import DRY_RUN
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
 from homelab_autoscaler.slot.node_slots import node_slots
@@ -31,7 +29,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.demand.rollout.plan import Wait
 
-log = structlog.get_logger(__name__)
 
 _NAME: Final = "rollout"
 _REQUEST: Final = Request("", "all-pools")
@@ -112,8 +109,8 @@ class RolloutReconciler:
             try:
                 patch_metadata(deps.client, slot, {"annotations": changes})
             except ApiError as error:
-                log.info("could not store rollouts", slot=slot.name, error=str(error))
-                return [deps.settings.retry_interval if error.refused else retry_delay(deps.settings.requeue_delay)]
+                report_on(slot, error)
+                return [deps.settings.retry_interval if error.refused else deps.settings.requeue_delay]
         return []
 
     def _report(self, waits: Iterable[Wait]) -> bool:
@@ -163,5 +160,5 @@ def setup(
     for kind in (Group, Node, NodeClaim):
         predicate = pool_changed if kind is Group else None
         builder.watches(kind, requests, predicate, namespace=deps.options.namespace, in_informer_thread=True)
-    controller = builder.complete(deps.denial_reporter.wrap(reconciler, _NAME, lambda _: GLOBAL_KEY))
+    controller = builder.complete(ErrorReporter(deps, reconciler, lambda *_: None))
     workloads.subscribe(on_workload_change)

@@ -26,7 +26,7 @@ from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
 from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machine, named_slots
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, describe_deferred
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, report_on
 from homelab_autoscaler.lifecycle.events import DRY_RUN
 from homelab_autoscaler.runtime import (
     ApiError,
@@ -205,6 +205,7 @@ class WakeReconciler:
             except SlotUnavailableError as error:  # The caches are about to show the cause.
                 log.info("could not wake machine", slot=wake.slot.name, error=str(error))
             except ApiError as error:  # A denial in one namespace must not block the pools of the others.
+                report_on(wake.slot, error)
                 failure = failure or error
             else:
                 log.info("claimed machine", slot=wake.slot.name, requested_by=wake.request.requested_by)
@@ -309,5 +310,5 @@ def setup(
         namespace = deps.options.schedule_namespace if kind is ScheduledMachine else deps.options.namespace
         predicate = any_of(pool_changed, _own_status_changed) if kind is Group else None
         builder.watches(kind, requests, predicate, namespace=namespace, in_informer_thread=True)
-    controller = builder.complete(deps.denial_reporter.wrap(reconciler, _NAME, lambda _: GLOBAL_KEY))
+    controller = builder.complete(ErrorReporter(deps, reconciler, lambda *_: None))
     intent.workloads.subscribe(on_workload_change)

@@ -7,16 +7,15 @@ reports a node that should have an agent and has no ready one.
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, PowerState, SlotCondition
-from homelab_autoscaler.controllers.api_denials import node_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import NOT_INSTALLED, AgentProblem, find_agent_problem, list_agent_pods
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
@@ -167,6 +166,6 @@ def setup(manager: Manager, deps: ControllerDependencies, agent_config: AgentCon
             in_informer_thread=True,
         )
         .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, in_informer_thread=True)
-        .complete(deps.denial_reporter.wrap(reconciler, "agent", partial(node_denial_key, deps.cached)))
+        .complete(ErrorReporter(deps, reconciler, lambda name, _: deps.cached.oldest_slot_for_node(name)))
     )
     return reconciler.nodes_without_agent

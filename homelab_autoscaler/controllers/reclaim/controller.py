@@ -24,10 +24,10 @@ from homelab_api.conditions import merge_conditions, new_condition
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition, ReclaimPhase, ReclaimSource
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events, manual_power_on
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim, forget_reclaimed_boot
@@ -357,5 +357,5 @@ def setup(manager: Manager, deps: ControllerDependencies, ejector: Ejector) -> N
         .watches(Job, if_reclaimed(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, if_reclaimed(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers)
-        .complete(deps.denial_reporter.wrap(ReclaimReconciler(deps, ejector), "reclaim", slot_denial_key))
+        .complete(ErrorReporter(deps, ReclaimReconciler(deps, ejector)))
     )

@@ -7,16 +7,15 @@ control-plane role, or it runs the manager and no other node could. See docs/des
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
-from homelab_autoscaler.controllers.api_denials import node_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.reclaim.request import clear_request, set_request_time
 from homelab_autoscaler.runtime import AlreadyExistsError, ControllerBuilder, Manager, MergePatch, Result
@@ -155,8 +154,8 @@ def setup(manager: Manager, deps: ControllerDependencies, ejector: Ejector) -> N
         .for_(CoreNode, predicate=objects(lambda node: names.ANNOTATION_RECLAIM_REQUESTED in node.metadata.annotations))
         .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, in_informer_thread=True)
         .complete(
-            deps.denial_reporter.wrap(
-                ReclaimRequestReconciler(deps, ejector), "owner-request", partial(node_denial_key, deps.cached)
+            ErrorReporter(
+                deps, ReclaimRequestReconciler(deps, ejector), lambda name, _: deps.cached.oldest_slot_for_node(name)
             )
         )
     )

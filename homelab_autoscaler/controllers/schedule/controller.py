@@ -25,12 +25,10 @@ from homelab_api.fivespot.v1beta1 import (
     ScheduledMachine,
 )
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers.api_denials import schedule_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
 from homelab_autoscaler.controllers.schedule.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.controllers.slot.conditions import find_config_error
-from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import is_persistent_error, keeps_failing
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
@@ -63,6 +61,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
+    from homelab_autoscaler.runtime import Reconciler
     from homelab_autoscaler.schedule.backend.base import ScheduleBackend
     from homelab_autoscaler.schedule.backend.capi.workload.clusters import WorkloadClusters
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -114,23 +113,6 @@ class ScheduledMachineReconciler:
             self._resolver.forget(request)
         if scheduled_machine is None:
             return Result()
-        try:
-            return self._reconcile_existing(scheduled_machine)
-        except ApiError as error:
-            if keeps_failing(error):
-                # Publish an event, because the denied request may be the status write itself.
-                message = f"the API server denied a request: {error.message}"
-                self._deps.recorder.event(
-                    scheduled_machine,
-                    "Warning",
-                    events.REQUEST_DENIED,
-                    message,
-                    dedupe=(message,),
-                    dedupe_window=_WARNING_DEDUPE_SECONDS,
-                )
-            raise
-
-    def _reconcile_existing(self, scheduled_machine: ScheduledMachine) -> Result:
         now = self._deps.clock.now()
         conflict_message = self._five_spot.describe_active_controller(now)
         if conflict_message is not None and scheduled_machine.spec.slot_ref is None:
@@ -192,7 +174,7 @@ class ScheduledMachineReconciler:
         try:
             return _dispatch_action(backend, snapshot)
         except ApiError as error:
-            if not is_persistent_error(error):
+            if not error.is_persistent:
                 raise
             return BackendResult(done=False, error=f"the API server denied a request: {error.message}")
 
@@ -323,7 +305,7 @@ def setup(
     workloads = new_workload_clusters(manager, deps) if deps.options.workload_clusters else None
     cluster_api_backend = _build_cluster_api_backend(deps, workloads, agent_config)
     schedules = ScheduledMachineReconciler(deps, slot_backend, cluster_api_backend, resolver, states)
-    reconciler = deps.denial_reporter.wrap(schedules, "schedule", schedule_denial_key)
+    reconciler: Reconciler = ErrorReporter(deps, schedules, deps.cached.schedules.get)
     if workloads is not None:
         reconciler = ClusterApiForwarder(manager, deps, workloads, reconciler)
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace

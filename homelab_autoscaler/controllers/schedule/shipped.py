@@ -9,15 +9,13 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from datetime import timedelta
-from functools import partial
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, ScheduleProviderReason, TimeBasedSpotSchedule
-from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import DenialKey, keeps_failing
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
-from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ApiError, ControllerBuilder, Request, Result, ServerClock
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Request, Result, ServerClock
 from homelab_autoscaler.runtime.controller.predicate import changed
 from homelab_autoscaler.schedule.shipped.answer import DISABLED, Answer, invalid_spec, ready_condition, status_patch
 from homelab_autoscaler.schedule.shipped.threshold import evaluate_value, find_spec_error
@@ -84,12 +82,7 @@ class _ShippedReconciler(ABC, Generic[S]):
 
     def _write(self, schedule: S, answer: Answer, patch: JsonObject) -> None:
         """Write the status if it has changed, and publish an event for a new answer or a new problem."""
-        try:
-            self._deps.client.patch_status(schedule, patch, resource_version=schedule.metadata.resource_version)
-        except ApiError as error:
-            if keeps_failing(error):
-                self._warn(schedule, events.REQUEST_DENIED, f"the API server denied a request: {error.message}")
-            raise
+        self._deps.client.patch_status(schedule, patch, resource_version=schedule.metadata.resource_version)
         previous = ready_condition(schedule)
         if answer.active is None and (previous is None or previous.reason != answer.reason):
             self._deps.recorder.event(schedule, "Warning", answer.reason, answer.message, dedupe=DEDUPE_BY_REASON)
@@ -218,7 +211,7 @@ def _register(
         ControllerBuilder(manager, name)
         .for_(kind, predicate, namespace=deps.options.schedule_namespace)
         .with_options(workers=workers)
-        .complete(deps.denial_reporter.wrap(reconciler, name, partial(_denial_key, kind.resource.plural)))
+        .complete(ErrorReporter(deps, reconciler, lambda *key: manager.cache.lister(kind).get(*key)))
     )
 
     def requeue_all(_: float) -> None:
@@ -228,7 +221,3 @@ def _register(
 
     if isinstance(manager.clock, ServerClock):
         manager.clock.on_jump(requeue_all)
-
-
-def _denial_key(plural: str, request: Request) -> DenialKey:
-    return DenialKey(request.namespace, f"{plural}/{request.name}")

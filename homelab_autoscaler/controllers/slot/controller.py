@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeObjects, NodeReclaim
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
@@ -34,7 +33,7 @@ from homelab_autoscaler.controllers.slot import (
 )
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
+from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.guards.base import Alternative
 from homelab_autoscaler.lifecycle.jobs.tampering import delete_tampered_jobs
 from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
@@ -228,10 +227,9 @@ class SlotReconciler:
                 if outcome.stop:
                     return result, stage.on_stop or stage.then
         except ApiError as error:
-            if stage.on_denial is None or not is_persistent_error(error):
+            if stage.on_denial is None or not error.is_persistent:
                 raise
-            retry_at = deps.denials.next_retry_at(DenialKey(*snapshot.key))
-            return result | StepResult(requeue_at=retry_at, monitor=needs_monitor(snapshot)), stage.on_denial
+            return result | StepResult(monitor=needs_monitor(snapshot)), stage.on_denial
         return result, stage.then
 
 
@@ -273,13 +271,12 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
             namespace=namespace,
         )
         .with_options(workers=deps.options.workers)
-        .complete(deps.denial_reporter.wrap(SlotReconciler(deps, monitor), "slot", slot_denial_key))
+        .complete(ErrorReporter(deps, SlotReconciler(deps, monitor)))
     )
 
     def restart_timers(jump: float) -> None:
         if -jump > TOLERANCE.total_seconds():
             deps.operator.started_at = deps.clock.now()
-            deps.denials.clear()
             for slot in deps.cached.slots.list():
                 controller.enqueue(Request(slot.namespace, slot.name))
 

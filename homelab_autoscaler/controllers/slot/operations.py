@@ -14,7 +14,7 @@ from homelab_autoscaler.claim.deadlines import stuck_timeout
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import publish_if_changed
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
+from homelab_autoscaler.lifecycle.api_errors import report_on
 from homelab_autoscaler.lifecycle.fsm import NodeFSM, end_operation
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs import watch
@@ -37,7 +37,7 @@ from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, RequeueError, TransitionContext
 from homelab_autoscaler.phase import MachineState, Operation, next_event
-from homelab_autoscaler.runtime import ApiError, patch_metadata
+from homelab_autoscaler.runtime import ApiError, ForbiddenError, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
 
@@ -60,8 +60,6 @@ def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     operation = next_event(snapshot.decision_input())
     if operation is None:
         return StepResult(conditions=tuple(conditions.recent_shutdown(snapshot)))
-    # If the API server denied the last Job's pod, keep reporting that until a new Job has a pod.
-    deps.denials.keep_pod_denial()
     ctx = TransitionContext(deps, snapshot)
     result = _trigger(deps, ctx, operation)
     return result | StepResult(stop=True, alternative=ctx.blocked.alternative if ctx.blocked else None)
@@ -90,9 +88,9 @@ def watch_unsuspended_job(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     try:
         return StepResult(watch.watch_job(deps, snapshot))
     except ApiError as error:
-        if not is_persistent_error(error):
+        if not error.is_persistent:
             raise
-        return StepResult(deps.after_retry_interval(snapshot.now))
+        return CONTINUE
 
 
 def cancel_obsolete_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -181,9 +179,6 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     """If an operation is in progress, have it monitored, report what it waits for and skip the remaining steps."""
     if not needs_monitor(snapshot):
         return CONTINUE
-    # If the API server denied the pod of an earlier Job, keep reporting that until the current Job has a pod. Without
-    # this call, the report would be cleared, because this reconcile does not repeat the denied request.
-    deps.denials.keep_pod_denial()
     result = StepResult(requeue_at=rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
     if (predecessor_job := reuse.running_predecessor_job(snapshot)) is not None:
         result |= StepResult(conditions=(conditions.predecessor_starting(predecessor_job.name),))
@@ -255,6 +250,8 @@ def _handle_blocked(
 def _report_block(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> None:
     """Publish the block's warning and update the claim. The slot's condition is written with its status."""
     claim = ctx.claim
+    if blocked.reason == events.REQUEST_DENIED:
+        report_on(ctx.slot, ForbiddenError(blocked.message))
     if blocked.warning:
         needs_human = blocked.condition_type == SlotCondition.NEEDS_HUMAN
         subject = claim if claim and needs_human else ctx.slot

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum, auto
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Group, Node, SlotCondition
@@ -91,6 +91,15 @@ class Blocked:
         return (new_condition(self.condition_type, True, self.reason, self.message),) if self.condition_type else ()
 
 
+class DeniedJob(NamedTuple):
+    """A Job that was rolled back because the API server denied it, its pod or a request that starts it."""
+
+    operation: Operation
+    claim_uid: str
+    at: datetime
+    message: str
+
+
 class Mounts:
     """What mounts the shares of a standalone machine. This base class finds nothing."""
 
@@ -134,8 +143,8 @@ class OperatorState(SourceState):
         """Return a message about a running controller of another project that acts on slots, or None."""
         return None
 
-    def denied_until(self, _snapshot: SlotSnapshot, /) -> datetime | None:
-        """Return when a Job may be created again after the API server denied a request for the slot, or None."""
+    def denied_job(self, _snapshot: SlotSnapshot, /) -> DeniedJob | None:
+        """Return the slot's last Job that was rolled back because of a denial, or None."""
         return None
 
     def lock_conflict(self, _slot: Node, /) -> LockHeldError | None:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
+from typing import Final
 
 from homelab_api.driver_catalog import is_relay
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
+
+_DENIED_DRAIN_PAUSE: Final = timedelta(hours=6)
 
 
 def reclaimed(inputs: GuardInput) -> Blocked | None:
@@ -89,10 +93,22 @@ def shared_device(inputs: GuardInput) -> Blocked | None:
 
 def api_denied(inputs: GuardInput) -> Blocked | None:
     """Back off before creating another Job after the API server denied one, or its pod."""
-    until = inputs.operator.denied_until(inputs.snapshot) if inputs.job is None else None
-    if until is None:
+    snapshot, denied = inputs.snapshot, inputs.operator.denied_job(inputs.snapshot)
+    if denied is None or inputs.job or (denied.operation, denied.claim_uid) != (inputs.operation, inputs.claim_uid):
         return None
-    return Blocked.without_condition("Denied", "the API server denied the previous Job", Effect.DELAY, until)
+    until = denied.at + timedelta(seconds=inputs.settings.idle_resync)
+    message = f"the API server denied the last Job: {denied.message}"
+    # Only a real Job shows whether its pod is allowed, and that requires another drain. A rollback clears `job_name`.
+    is_repeat = denied.operation is Operation.SHUTDOWN_NODE and not snapshot.shutdown_record.job_name
+    may_evict = snapshot.is_shed or snapshot.now >= denied.at + _DENIED_DRAIN_PAUSE
+    if is_repeat and not may_evict and snapshot.needs_drain and not inputs.operator.is_node_empty(snapshot.node_name):
+        until = inputs.after(inputs.settings.idle_resync)
+        message += (
+            f". The shutdown is retried when the node is empty, at {format_time(denied.at + _DENIED_DRAIN_PAUSE)}, or "
+            "when the operator restarts"
+        )
+    blocked = Blocked.without_condition(events.REQUEST_DENIED, message, Effect.CANCEL, until)
+    return blocked if denied.at <= snapshot.now < until else None
 
 
 def locked(inputs: GuardInput) -> Blocked | None:

@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.guards.base import OperatorState
+from homelab_autoscaler.lifecycle.guards.base import DeniedJob, OperatorState
 from homelab_autoscaler.lifecycle.other_controllers import HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
@@ -29,7 +28,6 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Group, NodeClaim
-    from homelab_autoscaler.lifecycle.api_denials import ApiDenials
     from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
     from homelab_autoscaler.lifecycle.lock import LockHeldError, SlotLocks
@@ -57,7 +55,7 @@ class _Readers(Protocol):
     protection: NodeProtection
     snapshots: CachedSnapshotReader
     uncached_snapshots: UncachedSnapshotReader
-    denials: ApiDenials
+    denied_jobs: dict[tuple[str, str], DeniedJob]
     locks: SlotLocks
     startup_throttle: StartupThrottle
 
@@ -70,6 +68,7 @@ class RunningOperatorState(OperatorState):
     """
 
     schedules: ScheduleLookup
+    started_at: datetime
 
     def __init__(
         self, deps: _Readers, namespace: str | None, schedules: ScheduleLookup, intent_rows: Sequence[IntentRow]
@@ -151,9 +150,9 @@ class RunningOperatorState(OperatorState):
         """Read that controller's Lease."""
         return self._previous_controller.describe_active_controller(now)
 
-    def denied_until(self, snapshot: SlotSnapshot, /) -> datetime | None:
+    def denied_job(self, snapshot: SlotSnapshot, /) -> DeniedJob | None:
         """Look up the denials that this process has seen."""
-        return self._deps.denials.jobs_blocked_until(DenialKey(*snapshot.key), snapshot.now)
+        return self._deps.denied_jobs.get(snapshot.key)
 
     def lock_conflict(self, slot: Node, /) -> LockHeldError | None:
         """Compare the lock with this process's identity and Lease."""

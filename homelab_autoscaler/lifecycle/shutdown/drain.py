@@ -16,7 +16,6 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time, join_first
 from homelab_api.v2alpha1 import OnDrainTimeout, SlotCondition
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import retry_delay
 from homelab_autoscaler.lifecycle.node.patches import (
     cordon_patch,
     drain_patch_with_fallbacks,
@@ -202,7 +201,7 @@ class ShutdownDrainer:
 
     def _wait(self, snapshot: SlotSnapshot, reason: str, problems: list[str], *, is_lasting: bool) -> DrainWait:
         """Return the wait until the next step, with a `DrainBlocked` condition if there are problems."""
-        delay = self._settings.retry_interval if is_lasting else retry_delay(self._settings.drain_interval)
+        delay = self._settings.retry_interval if is_lasting else self._settings.drain_interval
         requeue_at, deadline = snapshot.now + timedelta(seconds=delay), drain_deadline(snapshot)
         if snapshot.now < deadline:
             requeue_at = min(requeue_at, deadline)

@@ -280,8 +280,6 @@ def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
     """Raise `RequeueError` if the drain has to wait."""
     if wait is None:
         return
-    # This reconcile ends before it repeats any request that was denied earlier, so keep reporting those denials.
-    ctx.deps.denials.keep_blocking_denials()
     record = ShutdownRecord.read(ctx.slot)
     if wait.volume_wait_started_at is not None and wait.volume_wait_started_at != record.volume_wait_started_at:
         # Record when the wait for volumes began, so that a restart does not extend it.

@@ -8,20 +8,19 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-import structlog
-
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
+from homelab_autoscaler.lifecycle.guards.base import Blocked, DeniedJob, Effect
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.patches import undrain_patch
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ApiError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -31,8 +30,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.transition import TransitionContext
-
-log = structlog.get_logger(__name__)
 
 
 def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
@@ -131,14 +128,8 @@ def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datet
     job = next(iter(snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)), None)
     if job is None or job.deleting or not was_unsuspended_by_operator(job):
         return None
-    denial_key = DenialKey(*snapshot.key)
-    # An earlier Job's pod denial stays reported until this Job has a pod.
-    deps.denials.keep_pod_denial()
-    if job.status.active:
-        deps.denials.record_pod_created(denial_key)
     denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
     if denial_message:
-        deps.denials.record_pod_denied(denial_key, job.name, denial_message)
         roll_back(deps, snapshot, job.name, denial_message)
         return deps.after_requeue_delay(snapshot.now)
     pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
@@ -154,19 +145,16 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     last step, the shutdown record is still in progress and the next reconcile runs into the same denial. A denial of
     the uncordon or of the claim update does not stop the remaining steps.
     """
-    deps.denials.record_rollback()  # Starts a backoff, or the next reconcile would repeat the shutdown immediately.
+    claim = snapshot.owning_claim
+    # This delays the retry. The next reconcile would otherwise repeat the shutdown immediately.
+    deps.denied_jobs[snapshot.key] = DeniedJob(
+        Operation.SHUTDOWN_NODE, claim.uid if claim else "", snapshot.now, reason
+    )
     if snapshot.node is not None and snapshot.takeover.maybe_sent_at is None:
         deps.node_writer.uncordon(snapshot.node.name)
-    if snapshot.owning_claim is not None:
-        try:
-            deps.claim_status.revert_shutdown_attempt(snapshot.owning_claim, job_name)
-        except ApiError as error:
-            log.warning(
-                "failed to roll back shutdown attempt count",
-                slot=snapshot.slot.name,
-                job=job_name,
-                error=str(error),
-            )
+    if claim is not None:
+        with suppress(ApiError):
+            deps.claim_status.revert_shutdown_attempt(claim, job_name)
     try:
         slot = deps.locks.refresh_slot(snapshot.slot)
     except NotFoundError:

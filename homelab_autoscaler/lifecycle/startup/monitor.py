@@ -20,7 +20,7 @@ from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, P
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import DenialKey
+from homelab_autoscaler.lifecycle.guards.base import DeniedJob
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
@@ -31,12 +31,12 @@ from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness, reuse
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import NotFoundError, get_or_none
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
 
 if TYPE_CHECKING:
-    from homelab_autoscaler.lifecycle.api_denials import ApiDenials
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.settings import Settings
 
@@ -212,8 +212,6 @@ def _wait_for_job(
 ) -> OperationEnd | datetime | None:
     """Monitor an unfinished startup Job, and delete it if it is failing or overdue."""
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
-    if job.status.active:
-        deps.denials.record_pod_created(DenialKey(*snapshot.key))
     if _stop_packets(deps, snapshot, job):
         return deps.after_requeue_delay(snapshot.now)
     denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
@@ -269,7 +267,8 @@ def _enforce_job_timeout(
     timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout))
     # The Job controller normally enforces the deadline. Give it one more poll interval to do so.
     deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)
-    if snapshot.now >= deadline and is_awaiting_unsuspend(job) and _may_be_denied(deps.denials, snapshot):
+    if snapshot.now >= deadline and is_awaiting_unsuspend(job):
+        # The Job has not failed. For example, unsuspending it is denied. The claim's deadline ends the wait.
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     if snapshot.now >= deadline:
         detail = f"timed out after {format_duration(timeout)}"
@@ -281,15 +280,6 @@ def _enforce_job_timeout(
     return deadline
 
 
-def _may_be_denied(denials: ApiDenials, snapshot: SlotSnapshot) -> bool:
-    """Return whether an API denial may be the reason that the Job is still suspended.
-
-    In that case the startup has not failed, and the claim's deadline ends it instead. A process that has just
-    started does not know its denials yet and assumes that there is one.
-    """
-    return not denials.is_warmed_up or denials.next_retry_at(DenialKey(*snapshot.key)) is not None
-
-
 def _roll_back_denied_pod(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job, denial_message: str
 ) -> datetime | None:
@@ -298,7 +288,7 @@ def _roll_back_denied_pod(
     The claim is updated first, because it is not retried while `powerRequestedAt` is set. A crash between the two
     writes leaves an unnecessary pending shutdown on the slot, which does not affect the retry.
     """
-    deps.denials.record_pod_denied(DenialKey(*snapshot.key), job.name, denial_message)
+    deps.denied_jobs[snapshot.key] = DeniedJob(Operation.START_NODE, claim.uid, snapshot.now, denial_message)
     deps.claim_status.reset_startup(claim, f"Job {job.name} was cancelled: {denial_message}")
     try:
         slot = deps.locks.refresh_slot(snapshot.slot)

@@ -111,7 +111,7 @@ class ControllerBuilder:
         Args:
             workers: The maximum number of concurrent reconciles, each for a different object.
             reconcile_timeout: After this time, a reconcile can send no more API requests. None disables the limit.
-            rate_limiter: The backoff after a failed reconcile. The default doubles from 5 ms to 1000 s.
+            rate_limiter: The backoff after a failed reconcile. The default doubles from 5 ms to 60 s.
             needs_leader: Run the controller only on the leader.
             resync_period: How often to enqueue all objects at low priority, with 10% jitter. None disables it.
             read_your_writes: Delay an object's reconcile until the cache contains the writes of its previous

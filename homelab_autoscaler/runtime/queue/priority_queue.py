@@ -26,7 +26,7 @@ class QueueShutDown(Exception):  # noqa: N818 - the normal way for a worker to e
 class ExponentialLimiter(Generic[K]):
     """A delay that doubles from `base` to `cap` seconds. Failures are counted separately for each key."""
 
-    def __init__(self, base: float = 0.005, cap: float = 1000.0) -> None:
+    def __init__(self, base: float = 0.005, cap: float = 60.0) -> None:
         if base <= 0 or cap < base:
             raise ValueError(f"an exponential limiter needs 0 < base <= cap, got base={base} cap={cap}")
         self._base = base

@@ -25,7 +25,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import TimeBasedSpotSchedule
-from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim, ReclaimPhase
+from homelab_api.v2alpha1 import Call, Node, NodeReclaim, ReclaimPhase
 from homelab_autoscaler.actions import reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
@@ -248,17 +248,14 @@ ENDS_RECLAIMED = {"taken", "manual"}
 
 
 def true_conditions(cluster: VirtualCluster, machine: str) -> list:
-    """Return the true conditions of the slot, the pool and all unfinished claims."""
-    claims = [claim for claim in cluster.claims() if claim.active or claim.committed]
-    objects = [cluster.slot(machine), *claims, cluster.get(Group, "pool")]
-    return [entry for obj in objects if obj is not None for entry in obj.status.conditions if entry.status == "True"]
+    """Return the true conditions of the slot and of all unfinished claims."""
+    objects = [cluster.slot(machine), *(claim for claim in cluster.claims() if claim.active or claim.committed)]
+    return [entry for obj in objects for entry in obj.status.conditions if entry.status == "True"]
 
 
 def is_reported(cluster: VirtualCluster, machine: str, message: str) -> bool:
-    texts = [
-        entry.message for entry in true_conditions(cluster, machine) if entry.type in {"RequestDenied", "DrainBlocked"}
-    ]
-    return any(message in text for text in [*texts, *(entry.message for entry in cluster.reported)])
+    """Return whether a condition or an event has the message."""
+    return any(message in entry.message for entry in [*true_conditions(cluster, machine), *cluster.reported])
 
 
 def misleading_reasons(cluster: VirtualCluster, machine: str) -> set[str]:
@@ -301,7 +298,7 @@ def cases() -> list[DenialCase]:
         variant = zlib.crc32(f"{request} {operation} {SEED}".encode())
         # Only RBAC can deny a read.
         response = RBAC_DENIAL if pattern.method == "GET" else responses[variant % len(responses)]
-        duration = 1800 if variant % 3 == 0 else 120
+        duration = 900 if variant % 7 == 0 else 120
         found.append(DenialCase(request, operation, response, duration, restarted=variant % 5 == 1))
     return found
 
@@ -383,8 +380,9 @@ def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
     if case.operation == "shutdown" and case.request in {"job dry run", "slot metadata"}:
         assert [pod for pod in cluster.pods() if pod.name == "app"], "drained although the shutdown cannot run"
         assert not cluster.node().spec.unschedulable
+        assert case.response.message in cluster.condition(cluster.slot(), "RequestDenied").message
     denier.rules.clear()
-    cluster.run(330)  # Longer than the idle resync, at which denied requests are retried.
+    cluster.run(330)  # A Job that was rolled back is retried after five minutes.
     if case.operation in ENDS_RECLAIMED:
         verify_reclaim_and_return(cluster)
     live = [claim for claim in cluster.claims() if claim.wants_machine and claim.slot_name == machine]
@@ -404,6 +402,6 @@ def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
     # A shutdown Job is garbage collected after ten minutes. Its result is lost if it could not be recorded by then.
     tolerated = {"JobDeleted"} if case.request == "slot metadata" and case.duration > 600 else set()
     assert not misleading_reasons(cluster, machine) - tolerated
-    cluster.run(330)
+    cluster.run(90)
     assert not [entry for entry in true_conditions(cluster, machine) if entry.type == "RequestDenied"]
     assert cluster.claim_and_wait_until_ready(machine), "the machine can be claimed again"

@@ -121,19 +121,3 @@ def test_reclaimed_slot_is_deleted_even_if_uncordon_is_denied(cluster):
     cluster.client.delete(Node, "m", "lab")
     cluster.until("the slot is gone", lambda: cluster.slot() is None, within=600)
     assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "UncordonDenied")
-
-
-@pytest.mark.exhaustive
-def test_new_slot_does_not_inherit_denials_of_deleted_slot_with_same_name(cluster):
-    cluster.add_machine(slot={"killIfCommands": ["steam"]}, boot_seconds=3.0)
-    cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/configmaps"))
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.run(600)
-    assert cluster.condition(cluster.slot(), "RequestDenied").status == "True"
-    cluster.delete_claim(claim)
-    cluster.client.delete(Node, "m", "lab")
-    cluster.until("the slot is gone", lambda: cluster.slot() is None, within=600)
-
-    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
-    cluster.run(1)
-    assert cluster.condition(cluster.slot(), "RequestDenied") is None

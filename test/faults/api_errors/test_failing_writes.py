@@ -1,14 +1,14 @@
 """A write that keeps failing with a normally transient error backs off, is reported, and succeeds later."""
 
+from itertools import count
+
 import orjson
 import pytest
-from virtual.daemon_sets import DaemonSet
 from virtual.denials import RequestPattern
+from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.queries import is_off_and_idle, job_commands
 
-from homelab_api.v2alpha1 import Call, Group, NodeReclaim, ReclaimPhase
-from homelab_autoscaler.actions import reclaims
-from homelab_autoscaler.actions.base import Actor
+from homelab_api.v2alpha1 import Call
 
 pytestmark = pytest.mark.faults
 
@@ -32,8 +32,8 @@ def expect_backoff(cluster, pattern, code):
     cluster.intercept_requests(lambda *_: None)
 
 
-def assert_reported(cluster, obj):
-    condition = cluster.condition(obj, "RequestDenied")
+def assert_reported(cluster):
+    condition = cluster.condition(cluster.slot(), "RequestDenied")
     assert (condition.status, condition.reason) == ("True", "WriteFailing")
     assert "it failed" in condition.message
 
@@ -42,11 +42,10 @@ def test_startup_job_that_cannot_be_unsuspended(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
     expect_backoff(cluster, UNSUSPEND, PATCH_TEST_FAILED)
-    assert_reported(cluster, cluster.slot())
-    assert_reported(cluster, cluster.refetch(claim))
+    assert_reported(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=180)
     assert job_commands(cluster) == ["on"]
-    assert cluster.refetch(claim).condition("RequestDenied").status == "False"
+    assert not cluster.condition(cluster.slot(), "RequestDenied")
 
 
 @pytest.mark.slow
@@ -71,16 +70,6 @@ def test_write_that_fails_during_a_shutdown(cluster, pattern, code):
 
 
 @pytest.mark.exhaustive
-def test_write_that_fails_during_a_reclaim(cluster):
-    cluster.add_machine()
-    cluster.claim_and_wait_until_ready()
-    reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.slot(), "a game")
-    expect_backoff(cluster, RequestPattern("PATCH", ".*/nodereclaims/m/status"), CONFLICT)
-    assert_reported(cluster, cluster.slot())
-    cluster.until("reclaimed", lambda: cluster.get(NodeReclaim, "m").status.phase is ReclaimPhase.HELD, within=90)
-
-
-@pytest.mark.exhaustive
 def test_idle_claim_that_cannot_be_released(cluster):
     cluster.apply_group(wakeOnDemand={"idleTimeout": "60s"})
     cluster.add_machine()
@@ -88,18 +77,25 @@ def test_idle_claim_that_cannot_be_released(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.run(50)
     expect_backoff(cluster, RequestPattern("PATCH", ".*/nodeclaims/.+"), INTERNAL_ERROR)
-    assert_reported(cluster, cluster.get(Group, "pool"))
+    assert_reported(cluster)
     cluster.until("off", lambda: is_off_and_idle(cluster))
 
 
-@pytest.mark.exhaustive
-def test_rollout_that_cannot_be_recorded(cluster):
-    agent = DaemonSet(cluster)
-    cluster.apply_group(nodeObjects="Keep", wakeForRollouts=True)
-    cluster.add_machine(on=True, boot_seconds=5)
-    cluster.until("off", lambda: cluster.power() == "off", step=5)
-    cluster.run(90)
-    agent.set_image("v2")
-    expect_backoff(cluster, RequestPattern("PATCH", r".*/nodes/m"), INTERNAL_ERROR)
-    assert_reported(cluster, cluster.get(Group, "pool"))
-    cluster.until("the wake has ended", lambda: job_commands(cluster) == ["off", "on", "off"], within=400, step=5)
+def test_denied_wake_is_reported_on_the_slot_and_a_changing_message_causes_no_hot_loop(cluster):
+    cluster.apply_group(wakeOnDemand={"pods": "All"})
+    cluster.add_machine(slot={"nodeCapacity": CAPACITY})
+    numbers = count()
+
+    def respond(method, target):
+        is_denied = RequestPattern("POST", ".*/nodeclaims").matches(method, target)
+        return (403, orjson.dumps({"kind": "Status", "message": f"quota {next(numbers)}"})) if is_denied else None
+
+    cluster.intercept_requests(respond)
+    create_pending_pod(cluster.client, "app", "lab")
+    cluster.run(60)
+    since = cluster.plane.server.store.revision
+    for _ in range(12):
+        cluster.run(10)
+        assert "quota" in cluster.condition(cluster.slot(), "RequestDenied").message
+    assert len([write for write in cluster.writes(since) if write.name == "m"]) <= 16
+    assert next(numbers) <= 30

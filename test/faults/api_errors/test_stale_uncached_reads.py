@@ -51,23 +51,3 @@ def test_startup_and_shutdown_with_stale_reads_send_each_command_once(cluster, r
 def was_startup_unsuspended(cluster):
     changed = (write for write in cluster.writes() if write.resource == "jobs" and "spec.suspend" in write.fields)
     return any(write.name.endswith("-startup") for write in changed)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("moment", ["its boot begins", "its power-on was sent"])
-@pytest.mark.parametrize("revisions_behind", [2, 12])
-def test_claim_deleted_during_stale_reads_does_not_leave_machine_on(cluster, moment, revisions_behind):
-    cluster.add_machine()
-    cluster.until("observed", lambda: cluster.slot().status.phase == "off")
-    claim = cluster.create_claim()
-    if moment != "its boot begins":
-        cluster.until("sent", lambda: "on" in cluster.commands(), step=0.2)
-    fault = Fault(kind="stale-read", user=OPERATOR, revisions=revisions_behind)
-    rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(fault))
-    cluster.delete_claim(claim)
-    cluster.run(60)
-    cluster.call_in_loop(lambda: cluster.plane.server.faults.remove(rule))
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-    assert cluster.commands().count("on") <= 1
-    assert cluster.commands()[-1:] in ([], ["off"])

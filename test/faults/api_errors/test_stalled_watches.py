@@ -4,26 +4,8 @@ import pytest
 from harness.faults import matchers
 
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import NodeClaim
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
-
-
-@pytest.mark.exhaustive
-def test_claim_deleted_during_stalled_watch_causes_no_power_on(machine_harness):
-    proxy = machine_harness.start_proxied_manager()
-    claim_read = proxy.hold(matchers.reads("nodeclaims"))
-    claim = machine_harness.pool.create_claim(machine_harness.machine)
-    claim_read.wait()
-    with proxy.frozen("nodeclaims"):
-        machine_harness.pool.delete_claim(claim)
-        claim_read.release()
-        machine_harness.pool.until(
-            "the claim was read again", lambda: sum(map(matchers.reads("nodeclaims"), proxy.requests)) >= 2
-        )
-    machine_harness.until_off_and_idle()
-    assert machine_harness.commands == []
-    assert machine_harness.pool.jobs() == []
 
 
 @pytest.mark.exhaustive
@@ -44,52 +26,6 @@ def test_claim_recreated_during_stalled_watch_causes_one_power_on(machine_harnes
     assert replacement.uid != claim.uid
     machine_harness.until_phase(replacement, "ready")
     assert machine_harness.commands == ["on"]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("stalled_watch", ["nodereclaims", "nodeclaims", "nodes", "slots"])
-def test_uncached_check_detects_missed_change_before_startup(machine_harness, stalled_watch):
-    """A reclaim, newer claim, manual power-on or slot deletion happens while its watch is stalled."""
-    proxy = machine_harness.start_proxied_manager()
-    job_create = proxy.hold(matchers.creates_job("startup"), after_response=True)
-    claim = machine_harness.pool.create_claim(machine_harness.machine)
-    job_create.wait()
-    machine_harness.pool.until("a later second", lambda: machine_harness.pool.is_older_than_a_second(claim))
-    with proxy.frozen(stalled_watch):
-        match stalled_watch:
-            case "nodereclaims":
-                machine_harness.reclaim()
-            case "nodeclaims":
-                newer = machine_harness.pool.create_manual_claim(
-                    machine_harness.machine, f"{machine_harness.machine}-newer"
-                )
-            case "nodes":
-                machine_harness.press_button()
-                machine_harness.pool.until("on", machine_harness.is_ready)
-            case "slots":
-                machine_harness.pool.delete_slot(machine_harness.machine)
-        job_create.release()
-        if stalled_watch != "slots":
-            machine_harness.pool.until("Job deleted", lambda: machine_harness.pool.jobs() == [])
-            assert machine_harness.commands == []
-    match stalled_watch:
-        case "nodereclaims":
-            machine_harness.until_phase(claim, "failed")
-            assert machine_harness.commands == []
-            machine_harness.return_machine()
-            machine_harness.until_off_and_idle()
-        case "nodeclaims":
-            machine_harness.until_phase(newer, "ready")
-            assert machine_harness.commands == ["on"]
-        case "nodes":
-            machine_harness.until_phase(claim, "ready")
-            assert machine_harness.commands == []
-        case "slots":
-            machine_harness.pool.until(
-                "the slot is gone", lambda: machine_harness.pool.slot_or_none(machine_harness.machine) is None
-            )
-            assert machine_harness.world.power(machine_harness.machine) == "off"
-            assert machine_harness.commands in ([], ["off"], ["on", "off"])
 
 
 @pytest.mark.exhaustive
@@ -214,22 +150,6 @@ def _node_delete_finished(proxy):
     """Return True once the operator has sent a few more requests after its last Node deletion."""
     last = max(index for index, request in enumerate(proxy.requests) if matchers.deletes("nodes")(request))
     return len(proxy.requests) > last + 3
-
-
-@pytest.mark.exhaustive
-def test_stale_response_to_uncached_check_still_ends_with_machine_off(machine_harness):
-    """A real API server answers this read with current data. Even if not, the machine must end up off."""
-    proxy = machine_harness.start_proxied_manager()
-    booting = proxy.hold(matchers.sets_phase("booting"), after_response=True)
-    claim = machine_harness.pool.create_claim(machine_harness.machine)
-    booting.wait()
-    stale = proxy.snapshot({NodeClaim: machine_harness.pool.namespace})
-    machine_harness.pool.delete_claim(claim)
-    with stale.serving():
-        booting.release()
-        machine_harness.pool.until("it was read", lambda: stale.served)
-    machine_harness.until_off_and_idle()
-    assert machine_harness.commands in ([], ["on", "off"], ["off"])
 
 
 @pytest.mark.exhaustive

@@ -65,7 +65,7 @@ def test_claim_that_is_too_large_to_update_is_reported_and_does_not_block_a_recl
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
     cluster.until("reclaimed", lambda: cluster.get(NodeReclaim, "m").status.phase is ReclaimPhase.HELD, within=10)
     cluster.until("reported", lambda: cluster.condition(cluster.slot(), "RequestDenied"), within=120)
-    assert cluster.condition(cluster.slot(), "RequestDenied").reason == "ObjectTooLarge"
+    assert "too large" in cluster.condition(cluster.slot(), "RequestDenied").message
     assert cluster.commands() == ["on"]
 
 

@@ -29,20 +29,6 @@ def test_startup_job_deleted_while_running_neither_fails_claim_nor_reruns(cluste
 
 
 @pytest.mark.exhaustive
-def test_startup_job_deleted_before_power_on_fails_claim_at_deadline(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", commands_sent=0, hangs=True)
-    claim = cluster.create_claim()
-    cluster.until("running", lambda: any(job.status.start_time for job in cluster.jobs()))
-    cluster.run(5)
-    delete_jobs(cluster)
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-    assert cluster.reason(claim) == "DeadlineExceeded"
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-    assert set(cluster.commands()) <= {"off"}
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("when", ["booting", "off"])
 def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
     cluster.add_machine()

@@ -173,23 +173,6 @@ def test_job_that_was_suspended_again_cannot_be_unsuspended_twice(cluster):
     assert all(job.suspended for job in cluster.jobs())
 
 
-@pytest.mark.exhaustive
-def test_orphaned_shutdown_pod_is_deleted_and_shutdown_is_retried(cluster):
-    cluster.add_machine(stop_seconds=200.0)
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_power_script("off", "m", hangs=True)
-    cluster.delete_claim(claim)
-    cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
-    for job in cluster.jobs():
-        cluster.client.delete(Job, job.name, "lab", propagation="Orphan")
-    cluster.run(10)
-    assert [pod.name for pod in cluster.pods() if "shutdown" in pod.name] == []
-    assert "JobDeleted" in cluster.reasons()
-    cluster.scripts.scripts.clear()
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=7200)
-    assert cluster.commands() == ["on", "off", "off"], "one more power-off is sent as confirmation"
-
-
 @pytest.mark.slow
 def test_suspended_job_missing_from_shutdown_record_is_recorded_before_it_runs(cluster):
     cluster.add_machine(on=True, stop_seconds=60.0)

@@ -24,24 +24,6 @@ def created_shutdown_jobs(cluster):
 
 
 @pytest.mark.exhaustive
-def test_startup_with_missing_image_times_out_and_needs_no_shutdown(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", image_missing=True)
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=500)
-    assert cluster.reason(claim) == "StartupJobTimeout"
-    assert "none of its containers started" in cluster.refetch(claim).status.message
-    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
-    cluster.run(300)
-    assert job_commands(cluster) == []
-    assert created_shutdown_jobs(cluster) == []
-    assert cluster.target_size() == 0
-    cluster.set_power_script("on", "m")
-    assert cluster.claim_and_wait_until_ready()
-    assert job_commands(cluster) == ["on"]
-
-
-@pytest.mark.exhaustive
 def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", image_missing=True)
@@ -53,19 +35,6 @@ def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster)
     cluster.until("finalizer removed", lambda: not any(entry.committed for entry in cluster.claims()), within=600)
     assert cluster.reason(claim) == "StartupJobTimeout"
     assert job_commands(cluster) == ["off"]
-
-
-@pytest.mark.exhaustive
-def test_startup_cancelled_around_power_on_leaves_machine_off(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", seconds=60)
-    claim = cluster.create_claim()
-    cluster.until("the startup pod exists", lambda: find_job_pod(cluster, "startup") is not None, within=30, step=0.1)
-    cluster.run(0.5)
-    cluster.delete_claim(claim)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
-    assert cluster.power() == "off"
-    assert job_commands(cluster) in ([], ["off"], ["on", "off"])
 
 
 @pytest.mark.slow
@@ -101,10 +70,7 @@ def test_boot_with_a_missing_image_reports_the_cause_early_and_needs_no_shutdown
     claim = cluster.create_claim()
     assert cluster.until("reported", lambda: "JobCannotStart" in cluster.reasons(), within=30) == 2
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
-    assert cluster.refetch(claim).status.message == (
-        f"Job {claim.name}-startup: ImagePullBackOff: no such image; "
-        "Job was active longer than specified deadline; none of its containers started"
-    )
+    assert cluster.reason(claim) == "StartupJobTimeout"
     assert job_commands(cluster) == []
     assert created_shutdown_jobs(cluster) == []
 

@@ -204,10 +204,8 @@ def exercise_wake_on_demand(installed, pool):
     )
 
 
-def denial_messages(pool):
-    return [
-        entry.message for claim in pool.claims() for entry in claim.status.conditions if entry.type == "RequestDenied"
-    ]
+def denial_messages(pool, machine):
+    return [entry.message for entry in pool.slot(machine).status.conditions if entry.type == "RequestDenied"]
 
 
 def count_name_taken_events(installed):
@@ -232,7 +230,9 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
         autoscaler.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(delta=1, id="pool"))
         pool.until("the foreign Job is reported a second time", lambda: count_name_taken_events(inspected) > 1)
         inspected.client.patch(Job, foreign, POOLS_NAMESPACE, MergePatch({"spec": {"suspend": False}}))
-        pool.until("the claim reports the denied pod", lambda: any("no pods" in text for text in denial_messages(pool)))
+        pool.until(
+            "the slot reports the denied pod", lambda: any("no pods" in text for text in denial_messages(pool, machine))
+        )
         inspected.clear_faults()
         exercise_schedule(inspected, pool)
         exercise_shipped_schedules(inspected, pool)

@@ -234,9 +234,6 @@ class FakeCache:
         self.of[kind].transform = transform or self.of[kind].transform
         return self.of[kind]
 
-    def add_error_observer(self, observer: Any) -> None:
-        del observer
-
     def lister(self, kind: type[KubeObject]) -> FakeInformer:
         return self.of[kind]
 
@@ -358,7 +355,8 @@ class VirtualOperator:
             self._failures.pop(key, None)
             self._detect_hot_loop(key, wait)
         except ConflictError:
-            wait = _IMMEDIATE_SECONDS
+            self._failures[key] = self._failures.get(key, 0) + 1
+            wait = min(60.0, max(_IMMEDIATE_SECONDS, 0.005 * 2.0 ** self._failures[key]))
         except LockHeldError as rejection:
             wait = max(_IMMEDIATE_SECONDS, (rejection.until - self.clock.now()).total_seconds())
         except ApiError:

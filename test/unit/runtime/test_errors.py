@@ -106,7 +106,7 @@ def test_unreachable_webhook_is_detected_and_is_temporary() -> None:
     )
     error = status_error(500, "InternalError", text)
     assert not error.refused
-    assert error.webhook_unreachable
+    assert error.is_persistent
 
 
 def test_404_without_a_status_means_kind_not_served() -> None:

@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason, ObjectRef
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
-from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError
 from homelab_autoscaler.schedule.backend.base import BackendResult, stored_refs
 from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS, server_version
@@ -317,7 +316,7 @@ class MachineCreator:
             # Either another client or an earlier attempt created it. The next reconcile checks who owns it.
             return BackendResult(done=False, refs=updated_plan.apply_to(refs))
         except ApiError as error:
-            if not is_persistent_error(error):
+            if not error.is_persistent:
                 raise
             text = f"the API server denied the creation of the {plan.kinds[part].resource.kind}: {error.message}"
             failure = self._backoff.record_failure(scheduled_machine, MachineReason.MACHINE_CREATION_FAILED, text, now)

@@ -228,7 +228,7 @@ def test_backoff_doubles_per_key_up_to_the_cap_and_forget_resets_it():
     limiter = ExponentialLimiter()
     delays = [limiter.when("a") for _ in range(3000)]  # 2.0 ** 1024 would overflow.
     assert delays[:5] == pytest.approx([0.005, 0.01, 0.02, 0.04, 0.08])
-    assert (delays[-1], limiter.retries("a")) == (1000.0, 3000)
+    assert (delays[-1], limiter.retries("a")) == (60.0, 3000)
     assert limiter.when("b") == 0.005
     limiter.forget("a")
     assert limiter.when("a") == 0.005

@@ -15,7 +15,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_autoscaler.lifecycle.api_denials import observe_failing_writes
+from homelab_autoscaler.lifecycle.api_errors import observe_response
 from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, StopSignal, TransportError, deadline
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.runtime.cache.listwatch import ApiListWatch
@@ -84,7 +84,6 @@ class WorkloadConnection:
         )
         self.client.before_request(self._fail_during_outage)
         self.client.on_response(self._observe_response)
-        self.client.on_response(observe_failing_writes)
 
     def start(self) -> None:
         """Start the background thread. It is never joined, because a connection attempt cannot be interrupted."""
@@ -182,11 +181,13 @@ class WorkloadConnection:
         if self._outage:
             raise TransportError(f"the workload cluster is unreachable: {self._outage}", sent=False)
 
-    def _observe_response(self, _request: RequestInfo, error: ApiError | None) -> None:
+    def _observe_response(self, request: RequestInfo, error: ApiError | None) -> None:
         if error is None:
             return
         if token := self.kubeconfig.token:  # The server's message may be shown in a condition or an event.
             error.message = error.message.replace(token, "[token]")
+        if not error.refused:  # The backend reports denials itself.
+            observe_response(request, error)
         if self._record_outage(error):
             self._transport.interrupt()  # Ends the watch, so that the background thread starts to probe.
 
