@@ -198,7 +198,6 @@ class WakeReconciler:
             if now < self._batch_ends_at:
                 return [self._batch_ends_at - now]
         self._batch_ends_at = None
-        failure: ApiError | None = None
         for wake in wakes:
             try:
                 deps.claim_factory.create(wake.slot, wake.request, read_at=None)
@@ -206,13 +205,11 @@ class WakeReconciler:
                 log.info("could not wake machine", slot=wake.slot.name, error=str(error))
             except ApiError as error:  # A denial in one namespace must not block the pools of the others.
                 report_on(wake.slot, error)
-                failure = failure or error
+                self._batch_ends_at = now + deps.settings.retry_interval
             else:
                 log.info("claimed machine", slot=wake.slot.name, requested_by=wake.request.requested_by)
         for event in new_events[:_MAX_EVENTS_PER_BATCH]:
             self._record(event)
-        if failure is not None:
-            raise failure
         self._write_status(_WATCHING, [pod.key for pod, _ in plan.unserved])
         return [deps.settings.requeue_delay] if wakes or new_events[_MAX_EVENTS_PER_BATCH:] else []
 

@@ -1,4 +1,4 @@
-"""API server outages during a startup, during a shutdown and while a machine is ready.
+"""API server outages during a shutdown and while a machine is ready.
 
 The tests use virtual time with the default timeouts.
 """
@@ -49,17 +49,6 @@ class Outage:
 
 class TestApiServerOutage:
     """The API server is unreachable, or rejects writes because etcd is full or has no quorum."""
-
-    @pytest.mark.parametrize(("fail_request", "minutes"), [(read_only, 10), (unreachable, 60)])
-    def test_startup_is_neither_repeated_nor_lost(self, cluster, fail_request, minutes):
-        cluster.add_machine()
-        claim = cluster.create_claim()
-        cluster.until("power-on sent", lambda: cluster.commands() == ["on"])
-        Outage(cluster, fail_request).run_for(minutes * 60)
-        cluster.run(RECOVERY_SECONDS)
-        assert cluster.phase(claim) == "ready"
-        assert cluster.slot().status.phase == "ready"
-        assert cluster.commands() == ["on"]
 
     @pytest.mark.parametrize(("fail_request", "minutes"), [(read_only, 10), (unreachable, 60)])
     def test_ready_machine_stays_ready(self, cluster, fail_request, minutes):

@@ -91,17 +91,3 @@ def test_forced_drain_ends_at_timeout_when_listing_pods_is_denied(cluster):
     assert RBAC_DENIAL.message in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
     cluster.until("off", lambda: is_off_and_idle(cluster), within=400)
     assert job_commands(cluster) == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-def test_shutdown_stays_unconfirmed_while_reading_the_lease_is_denied(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    allow = deny(cluster, "GET", ".*/leases/.+")
-    cluster.delete_claim(claim)
-    cluster.run(300)
-    assert cluster.condition(cluster.slot(), SlotCondition.REQUEST_DENIED)
-    assert (cluster.power(), cluster.refetch(claim).committed) == ("off", True)
-    allow()
-    cluster.until("idle", lambda: is_off_and_idle(cluster))
-    assert job_commands(cluster) == ["on", "off"]

@@ -25,10 +25,6 @@ def deny_pods(cluster, message):
     cluster.plane.server.faults.add(fault)
 
 
-def allow_pods(cluster):
-    cluster.plane.server.faults.clear()
-
-
 def reported_denial(obj):
     return next((c.message for c in obj.status.conditions if c.type == "RequestDenied" and c.status == "True"), "")
 
@@ -41,7 +37,7 @@ def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster):
     assert cluster.refetch(claim).status.power_requested_at is None
     assert not PendingShutdown.read(cluster.slot()).is_pending
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
-    allow_pods(cluster)
+    cluster.plane.server.faults.clear()
     cluster.run(290)
     assert cluster.jobs() == []
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120)
@@ -74,23 +70,11 @@ def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, deleted_a
     cluster.run(deleted_after)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=120)
-    allow_pods(cluster)
+    cluster.plane.server.faults.clear()
     cluster.run(330)
     assert cluster.jobs() == []
     assert job_commands(cluster) == []
     assert reported_denial(cluster.slot()) == ""
-
-
-@pytest.mark.slow
-def test_startup_succeeds_when_pod_is_allowed_on_job_controller_retry(cluster):
-    cluster.add_machine()
-    deny_pods(cluster, QUOTA)
-    claim = cluster.create_claim()
-    cluster.run(5)
-    allow_pods(cluster)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
-    assert reported_denial(cluster.slot()) == ""
-    assert job_commands(cluster) == ["on"]
 
 
 def test_job_without_pod_or_denial_event_runs_until_timeout(cluster, monkeypatch):

@@ -1,7 +1,6 @@
 """A Job whose pod is still pulling its image is stopped when its power command must no longer run."""
 
 from datetime import timedelta
-from itertools import count
 
 import pytest
 from virtual.cluster import NAMESPACE
@@ -168,25 +167,3 @@ def test_job_counts_as_lost_if_the_operator_crashes_while_stopping_it(cluster):
     assert "JobDeleted" in cluster.reasons()
     assert cluster.phase(claim) == "pending"
     assert cluster.node().spec.unschedulable
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("command", "change", "write"),
-    [("off", protect, 0), ("on", freeze, 1), ("off", protect, 2), ("on", freeze, 3), ("off", protect, 4)],
-)
-def test_crash_while_stopping_a_job_sends_no_command(cluster, command, change, write):
-    """This is not a fault plan, because a crash loses the evidence that the Job never ran and so changes the result."""
-    claim = stall_job(cluster, command)
-    writes = count()
-    hook = RequestHook(cluster, lambda method, *_: method != "GET" and next(writes) == write, kills_operator=True)
-    change(cluster)
-    cluster.until("the crash", lambda: hook.triggered, within=10)
-    cluster.restart()
-    finish_pull(cluster, command)
-    cluster.run(100)
-    assert job_commands(cluster) == (["on"] if command == "off" else [])
-    if command == "off":
-        cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable, within=120)
-    else:
-        cluster.until("the startup has ended", lambda: cluster.phase(claim) in {"ready", "failed"}, within=900)

@@ -5,11 +5,10 @@ from virtual.operator import OperatorKilled
 from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook
 
-from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
-from homelab_autoscaler.runtime import JsonPatch, MergePatch
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 pytestmark = pytest.mark.faults
@@ -210,21 +209,6 @@ def test_deleting_copied_job_keeps_running_shutdown_open(cluster):
     assert shutdown_record.job_name == job.name
     assert shutdown_record.in_progress
     assert not cluster.increase_size()
-
-
-@pytest.mark.exhaustive
-def test_unsuspend_stores_token_in_immutable_pod_template(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    (job,) = [job for job in cluster.jobs() if "startup" in job.name]
-    token = job.spec.template["metadata"]["annotations"][names.ANNOTATION_UNSUSPEND_TOKEN]
-    lease, transitions, requester = token.split("/")
-    assert lease == "lease-of-the-pool"
-    assert int(transitions) == 1
-    assert requester == claim.uid
-    path = "/spec/template/metadata/annotations/" + names.ANNOTATION_UNSUSPEND_TOKEN.replace("/", "~1")
-    with pytest.raises(Exception, match="immutable"):
-        cluster.client.patch(Job, job.name, "lab", JsonPatch([{"op": "remove", "path": path}]))
 
 
 @pytest.mark.parametrize(

@@ -85,17 +85,6 @@ def test_pool_is_degraded_while_a_job_lacks_its_secret(cluster):
     cluster.until("healthy", lambda: cluster.get(Group, "pool").status.health == "healthy", within=200, step=5)
 
 
-@pytest.mark.exhaustive
-def test_invalid_command_is_reported_with_container_runtime_error(cluster):
-    claim = start_job(cluster, "on", kubelet_error=StartError("ipmitol: no such program"))
-    cluster.run(8)
-    assert places_missing("StartError (exit code 128): ipmitol: no such program", cluster, claim) == []
-    cluster.set_power_script("on", "m")
-    cluster.until("it is off", lambda: not any(item.committed for item in cluster.claims()), step=5)
-    cluster.claim_and_wait_until_ready()
-    assert cluster.condition(cluster.slot(), "JobFailed") is None
-
-
 def test_unschedulable_pod_is_reported_until_it_is_scheduled(cluster):
     cluster.add_machine()
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))

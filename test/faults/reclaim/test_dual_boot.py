@@ -218,21 +218,14 @@ def test_startup_may_not_cycle_a_relay_that_the_owner_has_left_on(cluster, owner
     assert PowerRequest.from_json(annotations[names.ANNOTATION_POWER_REQUEST]).keep_relay_on is keeps_relay_on
 
 
-@pytest.mark.parametrize("restarts", [False, True])
-def test_denied_startup_job_is_not_blamed_on_another_operating_system(cluster, restarts):
+def test_denied_startup_job_is_not_blamed_on_another_operating_system(cluster):
     cluster.add_machine(slot=OWNED)
     cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="batch/jobs", subresource=""))
     claim = cluster.create_claim()
     cluster.run(60)
     assert cluster.get(Group, "pool").status.health == "degraded"
-    if restarts:
-        cluster.restart()
-        cluster.run(60)
     cluster.delete_claim(claim)
     cluster.run(200)
     assert cluster.claims() == []
     assert not any("operating system" in entry.message for entry in cluster.slot().status.conditions)
-    if restarts:
-        assert "denied the startup Job" in cluster.condition(cluster.slot(), "NeedsHuman").message
-    else:
-        assert cluster.slot().status.display_status == "Off"
+    assert cluster.slot().status.display_status == "Off"

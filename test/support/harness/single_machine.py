@@ -10,14 +10,12 @@ from harness.job_history import JobHistory
 from harness.manager import InProcessManager
 from harness.scenarios.lifecycle import wait_until_off
 from homelab_api import names
-from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from harness.cluster import HarnessCluster
-    from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import NodeClaim, NodeReclaim
     from homelab_autoscaler.settings import Settings
 
@@ -99,14 +97,6 @@ class SingleMachineHarness:
         """Create a NodeReclaim for the machine."""
         return self.pool.reclaim(self.machine)
 
-    def return_machine(self) -> None:
-        """Delete the machine's NodeReclaim."""
-        self.pool.return_machine(self.machine)
-
-    def patch_node(self, patch: JsonObject) -> CoreNode:
-        """Apply a merge patch to the Kubernetes Node."""
-        return self.pool.client.patch(CoreNode, self.node, None, MergePatch(patch))
-
     def press_button(self) -> None:
         """Press the machine's power button."""
         self.world.on_machine(self.machine, lambda machine: machine.press_button())
@@ -115,10 +105,6 @@ class SingleMachineHarness:
     def slot(self):
         """The slot as it is now."""
         return self.pool.slot(self.machine)
-
-    def slot_condition(self, condition_type: str) -> Condition | None:
-        """Return the slot's condition of this type, or None."""
-        return next((entry for entry in self.slot.status.conditions if entry.type == condition_type), None)
 
     @property
     def commands(self) -> list[str]:

@@ -32,11 +32,6 @@ takes_lock = _match_patch("slots", "", lambda body: _metadata(body, "annotations
 counts_shutdown = _match_patch("nodeclaims", "status", lambda body: "shutdownAttempts" in body["status"])
 
 
-def sets_phase(phase: str) -> Callable[[ProxyRequest], bool]:
-    """Match the status patch that moves a claim to `phase`."""
-    return _match_patch("nodeclaims", "status", lambda body: body["status"].get("phase") == phase)
-
-
 def creates_job(job_type: str) -> Callable[[ProxyRequest], bool]:
     """Match the creation of a `startup` or `shutdown` Job."""
     return lambda request: (
@@ -53,11 +48,6 @@ def unsuspends_job(job_type: str) -> Callable[[ProxyRequest], bool]:
 def deletes(kind: str) -> Callable[[ProxyRequest], bool]:
     """Match the deletion of an object. See `ProxyRequest.kind` for the values of `kind`."""
     return lambda request: (request.method, request.kind) == ("DELETE", kind)
-
-
-def reads(kind: str) -> Callable[[ProxyRequest], bool]:
-    """Match an uncached read of a single object."""
-    return lambda request: request.method == "GET" and request.kind == kind and bool(request.name)
 
 
 def is_lease_request(request: ProxyRequest) -> bool:
