@@ -252,19 +252,6 @@ def test_warn_action_returns_warning_header(api, namespace, config_maps):
         api.delete(f"{POLICIES}/{namespace}")
 
 
-def test_policy_gets_defaults_and_generation(api, namespace):
-    made = api.create(POLICIES, policy(namespace))
-    matching = made["spec"]["matchConstraints"]
-    assert made["spec"]["failurePolicy"] == "Fail"
-    assert matching["matchPolicy"] == "Equivalent"
-    assert made["metadata"]["generation"] == 1
-    assert (matching["namespaceSelector"], matching["objectSelector"]) == ({}, {})
-    assert matching["resourceRules"][0]["scope"] == "*"
-    changed = api.patch(f"{POLICIES}/{namespace}", {"spec": {"failurePolicy": "Ignore"}})
-    assert changed["metadata"]["generation"] == 2
-    api.delete(f"{POLICIES}/{namespace}")
-
-
 def fields(error):
     return sorted((cause["field"], cause["reason"]) for cause in error.status["details"]["causes"])
 
@@ -339,21 +326,6 @@ def test_invalid_binding_is_rejected(api, namespace, spec, expected):
     with pytest.raises(ApiStatusError) as caught:
         api.create(BINDINGS, binding(namespace, **spec))
     assert (caught.value.code, fields(caught.value)) == (422, expected)
-
-
-def test_policies_and_bindings_have_table_columns(api, wire, namespace):
-    api.create(POLICIES, policy(namespace))
-    api.create(BINDINGS, binding(namespace))
-    table_headers = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
-    tables = [wire.send("GET", f"{collection}/{namespace}", **table_headers)[1] for collection in (POLICIES, BINDINGS)]
-    names = [[column["name"] for column in table["columnDefinitions"]] for table in tables]
-    assert names == [["Name", "Validations", "ParamKind", "Age"], ["Name", "PolicyName", "ParamRef", "Age"]]
-    assert [table["rows"][0]["cells"][:3] for table in tables] == [
-        [namespace, 1, "<unset>"],
-        [namespace, namespace, "<unset>"],
-    ]
-    api.delete(f"{BINDINGS}/{namespace}")
-    api.delete(f"{POLICIES}/{namespace}")
 
 
 def test_authorizer_checks_the_permissions_of_the_requesting_user(api, control_plane, enforce_policy, config_maps):

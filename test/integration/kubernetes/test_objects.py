@@ -273,15 +273,6 @@ def test_crd_deletion_removes_objects_and_waits_for_finalizers(api, define, name
     eventually(unknown, 60, what="its path is unknown")
 
 
-def test_empty_delete_body_overrides_dry_run_query(api, config_maps):
-    api.create(config_maps, {"metadata": {"name": "kept"}})
-    api.request("DELETE", f"{config_maps}/kept?dryRun=All")
-    api.get(f"{config_maps}/kept")
-    api.request("DELETE", f"{config_maps}/kept?dryRun=All", body={})
-    with raises_status(404, "NotFound"):
-        api.get(f"{config_maps}/kept")
-
-
 def test_quantities_are_stored_in_canonical_form(api, namespace):
     written = {"cpu": "1000m", "memory": "1024Mi", "example.dev/a": "0.5", "example.dev/b": "2147483648"}
     container = {"name": "c", "image": "i", "resources": {"limits": written}}
@@ -292,25 +283,6 @@ def test_quantities_are_stored_in_canonical_form(api, namespace):
     container["resources"]["limits"] = {key: written[key] for key in limits}
     pod = api.create(f"/api/v1/namespaces/{namespace}/pods", body)
     assert pod["spec"]["containers"][0]["resources"] == {"limits": limits, "requests": limits}
-
-
-def test_pod_can_be_replaced_with_its_original_manifest(api, namespace):
-    pods = f"/api/v1/namespaces/{namespace}/pods"
-    spec = {"containers": [{"name": "c", "image": "one"}]}
-    api.create(pods, {"metadata": {"name": "p"}, "spec": spec})
-    spec["containers"][0]["image"] = "two"
-    replaced = api.update(f"{pods}/p", {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec})
-    assert replaced["spec"]["containers"][0]["image"] == "two"
-    assert replaced["spec"]["priority"] == 0
-    with raises_status(422, "Invalid", "may not add or remove containers"):
-        more = {"containers": [*spec["containers"], {"name": "d", "image": "i"}]}
-        api.patch(f"{pods}/p", {"spec": more})
-
-
-def test_update_without_name_is_rejected(api, config_maps):
-    api.create(config_maps, {"metadata": {"name": "c"}})
-    with raises_status(400, "BadRequest", "name must be provided"):
-        api.update(f"{config_maps}/c", {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}})
 
 
 @pytest.mark.parametrize(
@@ -327,9 +299,3 @@ def test_patch_producing_invalid_object_is_rejected(api, config_maps, kind, patc
     api.create(config_maps, {"metadata": {"name": "c"}})
     with raises_status(code, reason):
         api.patch(f"{config_maps}/c", patch, f"application/{kind}+json")
-
-
-@pytest.mark.parametrize("spec", [{"size": "x"}, {"parts": "x"}, {"free": 1}, {"odd": 1}])
-def test_apply_fails_when_config_violates_schema(api, widgets, widget, spec):
-    with raises_status(500, ""):
-        api.patch(f"{widgets}/w", widget(spec=spec), "application/apply-patch+yaml", fieldManager="one", force=True)

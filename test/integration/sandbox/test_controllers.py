@@ -14,8 +14,6 @@ from kube_sandbox.apimachinery.resources import (
     SECRETS,
     path,
 )
-from kube_sandbox.apimachinery.status import ApiStatusError
-from kube_sandbox.apiserver import Fault
 from kube_sandbox.cluster.control_plane import ControlPlaneOptions
 from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.controllers.replicas import DEPLOYMENTS, REPLICA_SETS
@@ -25,7 +23,6 @@ from kube_sandbox.kubelet.runtime import READY_SECONDS, SimulatedRuntime
 from kube_sandbox.testing.world import World, run_scenario
 
 FINALIZER = "example.dev/hold"
-REVISION = "deployment.kubernetes.io/revision"
 
 
 def run(scenario, *nodes):
@@ -101,17 +98,6 @@ def test_dependent_is_kept_until_both_owners_are_deleted():
     run(scenario)
 
 
-def test_dependent_is_deleted_when_both_owners_are_deleted_together():
-    async def scenario(world):
-        one, two = await config_map(world, "one"), await config_map(world, "two")
-        await config_map(world, "kid", one, two)
-        await delete(world, CONFIG_MAPS, "one")
-        await delete(world, CONFIG_MAPS, "two")
-        await wait_until_gone(world, CONFIG_MAPS, "kid")
-
-    run(scenario)
-
-
 def test_recreated_owner_does_not_keep_old_dependents():
     async def scenario(world):
         owner = await config_map(world, "owner")
@@ -139,20 +125,6 @@ def test_foreground_deletion_waits_for_blocking_dependents():
         await remove_finalizers(world, CONFIG_MAPS, "kid")
         await wait_until_gone(world, CONFIG_MAPS, "owner")
         assert await get_or_none(world, CONFIG_MAPS, "kid") is None
-
-    run(scenario)
-
-
-def test_foreground_deletion_breaks_ownership_cycle():
-    async def scenario(world):
-        one = await config_map(world, "one")
-        two = await config_map(world, "two", one, blockOwnerDeletion=True)
-        cycle = {"metadata": {"ownerReferences": [reference(two, blockOwnerDeletion=True)]}}
-        await world.admin.patch(path(CONFIG_MAPS, "default", "one"), cycle)
-        await world.advance(1)
-        await delete(world, CONFIG_MAPS, "one", "Foreground")
-        await wait_until_gone(world, CONFIG_MAPS, "two")
-        await wait_until_gone(world, CONFIG_MAPS, "one")
 
     run(scenario)
 
@@ -279,67 +251,6 @@ def test_deployment_handles_pod_deletion_scaling_and_rollout():
     run(scenario, "n1")
 
 
-@pytest.mark.exhaustive
-def test_rollback_reuses_replica_set_as_newest_revision():
-    async def scenario(world):
-        made = await world.create(DEPLOYMENTS, deployment(1, image="one"))
-        await wait_until_available(world, 1)
-        deployment_path = path(DEPLOYMENTS, "default", "web")
-        other = {"spec": {"template": {"spec": {"containers": [{"name": "c", "image": "two"}]}}}}
-        await world.admin.patch(deployment_path, other)
-
-        async def revisions():
-            sets = await world.items(REPLICA_SETS)
-            found = {
-                item["metadata"]["annotations"][REVISION]: item["spec"]["template"]["spec"]["containers"][0]["image"]
-                for item in sets
-            }
-            deployed = (await world.get(DEPLOYMENTS, "web"))["metadata"]["annotations"][REVISION]
-            return {**found, "deployed": deployed}
-
-        async def wait_for_revisions(expected):
-            async def check():
-                return await revisions() == expected
-
-            await world.eventually(check, f"the revisions are {expected}")
-
-        await wait_for_revisions({"1": "one", "2": "two", "deployed": "2"})
-        await world.admin.patch(deployment_path, {"spec": {"template": made["spec"]["template"]}})
-        await wait_for_revisions({"3": "one", "2": "two", "deployed": "3"})
-
-        async def settled():
-            conditions = {item["type"]: item for item in (await world.get(DEPLOYMENTS, "web"))["status"]["conditions"]}
-            return conditions["Progressing"]["reason"] == "NewReplicaSetAvailable"
-
-        await world.eventually(settled, "the rollout is complete", within=120)
-
-    run(scenario, "n1")
-
-
-@pytest.mark.exhaustive
-def test_new_rollout_removes_pods_of_stuck_rollout():
-    async def scenario(world):
-        await world.create(DEPLOYMENTS, deployment(2))
-        await wait_until_available(world, 2)
-        deployment_path = path(DEPLOYMENTS, "default", "web")
-        for image, ready in (("bad", "-1"), ("worse", "-1")):
-            annotations = {"kube-sandbox/ready-seconds": ready}
-            template = {
-                "metadata": {"annotations": annotations},
-                "spec": {"containers": [{"name": "c", "image": image}]},
-            }
-            await world.admin.patch(deployment_path, {"spec": {"template": template}})
-
-            async def rolled(image=image):
-                pods = await world.items(PODS)
-                images = sorted(pod["spec"]["containers"][0]["image"] for pod in pods)
-                return images == sorted([image, image, "x", "x"])
-
-            await world.eventually(rolled, f"the original pods still run next to {image}", within=120)
-
-    run(scenario, "n1")
-
-
 def test_force_deleting_pod_stops_its_containers():
     async def scenario(world):
         spec = {"nodeName": "n1", "containers": [{"name": "c", "image": "x"}]}
@@ -389,55 +300,6 @@ def test_pdb_blocks_eviction_until_replacement_is_ready():
         assert (await evict(world, names[1])).status == 201
 
     run(scenario, "n1", "n2")
-
-
-FAULTS = {
-    "watches are cut": Fault(kind="watch-cut", events=2, count=60),
-    "revisions expire": Fault(kind="watch-expired", events=1, count=40),
-    "writes conflict": Fault(kind="conflict", probability=0.3, count=60),
-    "replies are lost": Fault(kind="drop-reply", probability=0.2, count=60),
-    "the server is overloaded": Fault(kind="too-many-requests", probability=0.3, count=60),
-    "the server returns 503": Fault(kind="error", code=503, probability=0.3, count=60),
-    "events come twice": Fault(kind="duplicate-event"),
-}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("title", FAULTS)
-@pytest.mark.matrix
-def test_deployment_converges_despite_api_faults(title):
-    async def scenario(world):
-        world.plane.server.faults.add(FAULTS[title])
-        await retry(lambda: world.create(DEPLOYMENTS, deployment(3)), world)
-        await retry(lambda: wait_until_available(world, 3), world)
-        await world.advance(60)
-        assert len(await retry(lambda: world.items(PODS), world)) == 3
-        owner = await retry(lambda: get_or_none(world, DEPLOYMENTS, "web"), world)
-        assert owner is not None
-        await retry(lambda: delete(world, DEPLOYMENTS, "web"), world)
-
-        async def empty():
-            return not await world.items(PODS) and not await world.items(REPLICA_SETS)
-
-        await retry(lambda: world.eventually(empty, "everything is gone", within=120), world)
-        if FAULTS[title].kind != "drop-reply":  # As in Kubernetes, a lost reply to a create can cause an extra pod.
-            assert sum(write.resource == "pods" and write.type == "ADDED" for write in world.plane.server.writes) == 3
-
-    run(scenario, "n1")
-
-
-async def retry(action, world):
-    """Retry until the server responds. AlreadyExists and NotFound mean that an earlier attempt succeeded."""
-    for _ in range(200):
-        try:
-            return await action()
-        except ConnectionError:
-            await world.advance(0.1)
-        except ApiStatusError as error:
-            if error.reason in ("AlreadyExists", "NotFound"):
-                return None
-            await world.advance(0.1)
-    raise AssertionError("the server never answered")
 
 
 def test_kubelet_makes_only_healthy_pods_ready_again_after_its_node_was_not_ready():

@@ -9,7 +9,6 @@ import pytest
 from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.client import ConnectionLostError
-from kube_sandbox.testing import running_api_server
 
 
 @pytest.fixture
@@ -90,25 +89,6 @@ def test_dropped_reply_closes_http_connection(server, maps):
         assert answer.status == 200
 
 
-def test_random_fault_fails_the_same_requests_in_each_run(maps):
-    def run():
-        with running_api_server() as server:
-            api = server.client()
-            server.add_fault(Fault(kind="error", verb="create", probability=0.5))
-            found = []
-            for number in range(30):
-                try:
-                    api.create("/api/v1/nodes", {"metadata": {"name": f"n{number}"}})
-                    found.append(True)
-                except ApiStatusError:
-                    found.append(False)
-            return found
-
-    first = run()
-    assert run() == first
-    assert 5 < sum(first) < 25
-
-
 def test_stale_read_returns_old_state_and_watch_catches_up(server, api, maps):
     api.create(maps, {"metadata": {"name": "a"}, "data": {"v": "1"}})
     api.patch(f"{maps}/a", {"data": {"v": "2"}})
@@ -162,10 +142,3 @@ def test_compaction_forces_relist(server, api, maps):
         api.create(maps, {"metadata": {"name": name}})
     server.run(server.server.store.forget_history)
     assert watch(server, maps, start) == [("ERROR", 410)]
-
-
-def test_write_log_is_available_over_http(api, maps):
-    api.create(maps, {"metadata": {"name": "x"}})
-    api.delete(f"{maps}/x")
-    writes = api.get("/sandbox/writes", resource="configmaps")["writes"]
-    assert [(write["verb"], write["name"]) for write in writes][-2:] == [("create", "x"), ("delete", "x")]

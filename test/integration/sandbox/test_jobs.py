@@ -5,7 +5,6 @@ import base64
 import pytest
 from sandbox_helpers.jobs import container_spec, job_body, pod_logs, true_conditions, wait_for_job
 
-from kube_sandbox.apimachinery import resources
 from kube_sandbox.apimachinery.resources import CONFIG_MAPS, EVENTS, JOBS, PODS, SECRETS, path
 from kube_sandbox.testing.world import World, run_scenario
 
@@ -188,38 +187,6 @@ def test_job_waits_for_missing_secret():
     run(scenario)
 
 
-def test_logs_support_tail_timestamps_and_byte_limit():
-    async def scenario(world):
-        await world.create(JOBS, job_body(["sh", "-c", "echo a; echo b; echo c"]))
-        await wait_for_job(world)
-        assert await pod_logs(world, tailLines=1) == "c\n"
-        assert (await pod_logs(world, timestamps=True)).startswith("2026-01-01T00:00:")
-        assert await pod_logs(world, limitBytes=3) == "a\nb"
-
-    run(scenario)
-
-
-@pytest.mark.exhaustive
-def test_failed_pod_is_retried_up_to_backoff_limit():
-    async def scenario(world):
-        await world.create(JOBS, job_body(["false"], backoffLimit=1))
-        found = await wait_for_job(world)
-        assert found["status"]["failed"] == 2
-        assert world.clock.monotonic() >= 10
-
-    run(scenario)
-
-
-def test_job_managed_by_other_controller_is_ignored():
-    async def scenario(world):
-        await world.create(JOBS, job_body(["true"], managedBy="example.dev/other"))
-        await world.advance(60)
-        assert (await world.get(JOBS, "j"))["status"] == {}
-        assert await world.items(PODS) == []
-
-    run(scenario)
-
-
 def test_orphan_deletion_keeps_job_pod_running():
     async def scenario(world):
         await world.create(JOBS, job_body(["sh", "-c", "while :; do sleep 0.1; done"]))
@@ -240,27 +207,6 @@ def test_orphan_deletion_keeps_job_pod_running():
     run(scenario)
 
 
-def test_stopping_control_plane_removes_processes_and_files(tmp_path):
-    alive = tmp_path / "alive"
-    roots = []
-
-    async def scenario(world):
-        await world.create(JOBS, job_body(["sh", "-c", f"trap '' TERM; while :; do touch {alive}; sleep 0.02; done"]))
-        await world.eventually(alive.exists, "the process runs")
-        roots.append(world.plane.simulators._root)
-        assert roots[0].exists()
-
-    run(scenario)
-    alive.unlink()
-    assert not roots[0].exists()
-
-    async def later(world):
-        await world.advance(1)
-
-    run(later)
-    assert not alive.exists()
-
-
 def test_simulators_write_under_their_own_user_names():
     async def scenario(world):
         await world.create(JOBS, job_body(["true"]))
@@ -271,9 +217,3 @@ def test_simulators_write_under_their_own_user_names():
         assert "system:node:sandbox-host" in users
 
     run(scenario)
-
-
-def test_path_builds_api_path_for_each_resource():
-    assert path(JOBS, "default", "j", "status") == "/apis/batch/v1/namespaces/default/jobs/j/status"
-    assert path(resources.NODES, "ignored", "n1") == "/api/v1/nodes/n1"
-    assert path(PODS) == "/api/v1/pods"

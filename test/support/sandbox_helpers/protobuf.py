@@ -1,9 +1,4 @@
-"""A minimal encoder for request bodies in the Kubernetes protobuf format."""
-
-
-def varint_field(field, value):
-    """Encode a boolean or an integer below 128."""
-    return bytes([field << 3, value])
+"""A minimal encoder for protobuf messages."""
 
 
 def bytes_field(field, value):
@@ -13,8 +8,3 @@ def bytes_field(field, value):
 
 def _varint(value):
     return bytes([value]) if value < 128 else bytes([value & 127 | 128]) + _varint(value >> 7)
-
-
-def envelope(api_version, kind, raw):
-    """Wrap an encoded object in the `k8s` envelope that Go clients send."""
-    return b"k8s\x00" + bytes_field(1, bytes_field(1, api_version) + bytes_field(2, kind)) + bytes_field(2, raw)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import http.client
 import json
-import socket
 import ssl
 import urllib.parse
 from typing import TYPE_CHECKING
@@ -51,15 +50,3 @@ class RawHttpClient:
             return status, json.loads(raw)
         except ValueError:
             return status, raw.decode(errors="replace")
-
-    def connect(self) -> socket.socket:
-        """Open a socket to the API server, with TLS if the server uses it."""
-        plain = socket.create_connection(self.address, timeout=30)
-        return self._tls.wrap_socket(plain, server_hostname=self.address[0]) if self._tls else plain
-
-    def head(self, method, path, *lines):
-        """Return the request line and headers as bytes."""
-        standard_lines = [f"{method} {path} HTTP/1.1", f"Host: {self.address[0]}:{self.address[1]}"]
-        if self.token:
-            standard_lines.append(f"Authorization: Bearer {self.token}")
-        return "\r\n".join([*standard_lines, *lines, "", ""]).encode()

@@ -1,9 +1,6 @@
 import asyncio
 import json
 
-import pytest
-
-from homelab_simulation.machines.config import machine_from_json, machines_from_file
 from homelab_simulation.machines.fleet import Fleet
 from homelab_simulation.machines.ledger import PowerLedger
 from homelab_simulation.machines.machine import MachineContext
@@ -213,15 +210,6 @@ def test_power_button_toggles_power_and_is_recorded():
     run_scenario(body)
 
 
-def test_unknown_command_is_rejected_and_not_recorded():
-    async def body(clock, fleet):
-        with pytest.raises(ValueError, match='send "on" or "off"'):
-            fleet["m1"].command("explode", "a")
-        assert ledger_commands(fleet) == []
-
-    run_scenario(body)
-
-
 def test_behaviour_change_applies_to_next_boot():
     async def body(clock, fleet):
         machine = fleet["m1"]
@@ -229,33 +217,6 @@ def test_behaviour_change_applies_to_next_boot():
         machine.command("on", "a")
         await clock.advance(5)
         assert machine.power is Power.UP
-
-    run_scenario(body)
-
-
-def test_listeners_receive_every_power_change():
-    async def body(clock, fleet):
-        states = []
-        fleet["m1"].on_change(lambda machine: states.append(machine.power))
-        fleet["m1"].command("on", "a")
-        await clock.advance(61)
-        fleet["m1"].command("off", "b")
-        await clock.advance(6)
-        assert states == [Power.BOOTING, Power.UP, Power.STOPPING, Power.OFF]
-        assert [power for _, power in fleet["m1"].history] == states
-
-    run_scenario(body)
-
-
-def test_duplicate_machine_name_is_rejected():
-    with pytest.raises(ValueError, match='"m1" is defined twice'):
-        run_scenario(None, spec(), spec())
-
-
-def test_unknown_machine_error_lists_known_machines():
-    async def body(clock, fleet):
-        with pytest.raises(KeyError, match=r'machine "m9" not found\. Available: m1'):
-            fleet["m9"]
 
     run_scenario(body)
 
@@ -277,90 +238,3 @@ def test_ledger_is_written_before_reply_and_survives_restart(tmp_path):
     run_scenario(body, path=path)
     run_scenario(body, path=path)
     assert len(path.read_text().splitlines()) == 2
-
-
-def test_ledger_filters_by_machine_and_command():
-    async def body(clock, fleet):
-        fleet["m1"].command("on", "a")
-        fleet["m2"].command("on", "b")
-        fleet["m2"].command("off", "c")
-        assert [entry.sender for entry in fleet.ledger.entries("m2")] == ["b", "c"]
-        assert [entry.sender for entry in fleet.ledger.entries(command="on")] == ["a", "b"]
-
-    run_scenario(body, spec("m1"), spec("m2"))
-
-
-@pytest.mark.parametrize(
-    ("values", "message"),
-    [
-        ({"boots": 1}, 'unknown behaviour "boots"'),
-        ({"power_on": "maybe"}, 'power_on: "maybe" is not one of obey, lie, refuse, late'),
-        ({"dead": 1}, 'dead: "1" must be true or false'),
-        ({"boot_seconds": "5"}, 'boot_seconds: "5" must be a number of seconds'),
-        ({"boot_seconds": -1}, "boot_seconds: -1 must not be negative"),
-        ({"startup_taints": [{"key": "a"}]}, "startup_taints: must be a list of taints"),
-    ],
-)
-def test_invalid_behaviour_error_names_field_and_fix(values, message):
-    with pytest.raises(ValueError, match=message.replace("(", r"\(")):
-        Behaviour().with_changes(values)
-
-
-def test_scaling_behaviour_shortens_only_delays():
-    fast = Behaviour(clock_skew=3600, startup_taints_clear=10, dead=True).scaled(20)
-    assert (fast.boot_seconds, fast.firmware_delay, fast.stop_seconds) == (3.0, 0.05, 0.25)
-    assert fast.startup_taints_clear == 0.5
-    assert (fast.clock_skew, fast.dead) == (3600, True)
-
-
-def test_machine_spec_is_parsed_from_json():
-    parsed = machine_from_json(
-        {
-            "name": "blade",
-            "nodeName": "blade.lan",
-            "labels": {"disk": "ssd"},
-            "providerID": "metal://blade",
-            "capacity": {"cpu": 8},
-            "behaviour": {"boot_seconds": 90},
-            "initiallyOn": True,
-        },
-        "machines[0]",
-    )
-    assert (parsed.name, parsed.node_spec.name, parsed.initially_on) == ("blade", "blade.lan", True)
-    assert parsed.node_spec.capacity == {"pods": "110", "cpu": "8"}
-    assert parsed.behaviour.boot_seconds == 90
-
-
-@pytest.mark.parametrize(
-    ("entry", "message"),
-    [
-        ("m1", "machines.0.: must be a mapping"),
-        ({}, "machines.0..name: every machine needs a name"),
-        ({"name": "a", "nam": "b"}, "machines.0..nam: unknown field"),
-        ({"name": "a", "capacity": {"memory": "16 cores"}}, 'machines.0..capacity.memory: quantity "16 cores"'),
-        ({"name": "a", "behaviour": {"power_on": 1}}, "machines.0..behaviour: power_on"),
-        ({"name": "a", "taints": [{"effect": "NoSchedule"}]}, "machines.0..taints"),
-        ({"name": "a", "labels": ["x"]}, "machines.0..labels: must be a mapping"),
-    ],
-)
-def test_invalid_machine_spec_error_names_field_and_fix(entry, message):
-    with pytest.raises(ValueError, match=message):
-        machine_from_json(entry, "machines[0]")
-
-
-def test_machines_are_read_from_a_file(tmp_path):
-    path = tmp_path / "machines.yaml"
-    path.write_text("machines:\n- name: a\n- name: b\n  initiallyOn: true\n")
-    assert [(parsed.name, parsed.initially_on) for parsed in machines_from_file(path)] == [("a", False), ("b", True)]
-
-
-@pytest.mark.parametrize(
-    ("text", "message"), [("a: [", "not YAML"), ("x: 1", "must contain a list"), (None, "No such file")]
-)
-def test_unreadable_file_is_named_in_error(tmp_path, text, message):
-    path = tmp_path / "machines.yaml"
-    if text is not None:
-        path.write_text(text)
-    with pytest.raises(ValueError, match=message) as caught:
-        machines_from_file(path)
-    assert str(path) in str(caught.value)

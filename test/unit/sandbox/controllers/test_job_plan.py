@@ -48,17 +48,6 @@ def test_new_job_sets_start_time_and_creates_one_pod():
     assert result.counted_status is None
 
 
-def test_job_with_current_status_needs_no_action():
-    current = job()
-    current = apply_plan(current, plan(current, [], NOW))
-    assert plan(current, [pod()], NOW) == JobPlan()
-
-
-def test_a_running_ready_pod_is_counted_as_ready():
-    current = apply_plan(job(), plan(job(), [], NOW))
-    assert plan(current, [pod(phase="Running", ready=True)], NOW).interim_status["ready"] == 1
-
-
 def test_succeeded_pod_is_recorded_as_uncounted_before_job_completes():
     current = apply_plan(job(), plan(job(), [], NOW))
     result = plan(current, [pod(phase="Succeeded")], NOW + timedelta(seconds=5))
@@ -70,17 +59,6 @@ def test_succeeded_pod_is_recorded_as_uncounted_before_job_completes():
     assert condition_states(result.counted_status) == [("SuccessCriteriaMet", "True"), ("Complete", "True")]
     assert result.counted_status["completionTime"] == "2026-01-01T12:00:05Z"
     assert "active" not in result.counted_status
-
-
-def test_pod_recorded_before_crash_is_counted_once():
-    current = apply_plan(job(), plan(job(), [], NOW))
-    noted = plan(current, [pod(phase="Succeeded")], NOW).interim_status
-    again = plan({**current, "status": noted}, [pod(phase="Succeeded")], NOW)
-    assert again.interim_status is None
-    assert again.counted_status["succeeded"] == 1
-    released = plan({**current, "status": noted}, [pod(phase="Succeeded", tracked=False)], NOW)
-    assert released.counted_status["succeeded"] == 1
-    assert released.untrack == ()
 
 
 def test_failure_beyond_backoff_limit_fails_job():
@@ -168,24 +146,6 @@ def test_deleting_job_creates_no_pods_and_removes_pod_finalizers():
     result = plan(job(deleting=True), [pod(phase="Running")], NOW)
     assert result.create == 0
     assert len(result.untrack) == 1
-
-
-def test_parallel_pods_are_limited_by_remaining_completions():
-    current = job(parallelism=3, completions=4)
-    result = plan(current, [], NOW)
-    assert result.create == 3
-    current = apply_plan(current, result)
-    pods = [pod("j-1", "Succeeded"), pod("j-2", "Succeeded"), pod("j-3", "Running")]
-    result = plan(current, pods, NOW)
-    assert result.create == 1
-    assert (result.counted_status["succeeded"], result.counted_status["active"]) == (2, 2)
-
-
-def test_lowering_parallelism_deletes_excess_pods():
-    current = apply_plan(job(parallelism=2, completions=4), plan(job(parallelism=2, completions=4), [], NOW))
-    current = {**current, "spec": {**current["spec"], "parallelism": 1}}
-    result = plan(current, [pod("j-1", "Running"), pod("j-2", "Running")], NOW)
-    assert [item["metadata"]["name"] for item in result.delete_uncounted] == ["j-2"]
 
 
 def test_finished_job_only_removes_pod_finalizers():

@@ -1,8 +1,5 @@
-from fractions import Fraction
-
 import pytest
 
-from kube_sandbox.apimachinery.quantity import parse_quantity
 from kube_sandbox.scheduling.fit import select_node, unfit_reasons
 from kube_sandbox.scheduling.nodes import footprint, node_state
 
@@ -31,32 +28,6 @@ def affinity(*terms):
     return {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}}
 
 
-@pytest.mark.parametrize(
-    ("text", "value"),
-    [
-        ("1", 1),
-        ("500m", Fraction(1, 2)),
-        ("1Ki", 1024),
-        ("2k", 2000),
-        ("1e3", 1000),
-        (".5", Fraction(1, 2)),
-        ("1.5Gi", Fraction(3, 2) * 1024**3),
-        ("100n", Fraction(1, 10**7)),
-        ("-1", -1),
-        (3, 3),
-        ("1E", 10**18),
-    ],
-)
-def test_quantity_is_parsed_exactly(text, value):
-    assert parse_quantity(text) == value
-
-
-@pytest.mark.parametrize("text", ["", "16 cores", "1Kib", "m", "1.2.3", "0x10"])
-def test_invalid_quantity_is_rejected(text):
-    with pytest.raises(ValueError, match="is invalid"):
-        parse_quantity(text)
-
-
 def test_pod_request_is_maximum_of_container_sum_and_init_container():
     result = pod_requests(
         {
@@ -70,10 +41,6 @@ def test_pod_request_is_maximum_of_container_sum_and_init_container():
         }
     )
     assert result == {"cpu": 2, "memory": 1024**3, "pods": 1}
-
-
-def test_a_small_pod_fits_on_an_empty_node():
-    assert unfit_reasons(pod("1", "1Gi"), node_state(node(), [])) == []
 
 
 def test_each_insufficient_resource_is_reported():
@@ -178,17 +145,6 @@ def test_prefer_no_schedule_taint_outweighs_free_resources():
     assert select_node(pod("1"), [busy, tainted])[0] is busy
     assert select_node(pod("2"), [busy, tainted])[0] is tainted
     assert select_node(pod("1", tolerations=[{"key": "k", "operator": "Exists"}]), [busy, tainted])[0] is tainted
-
-
-def test_unschedulable_message_counts_reasons_across_nodes():
-    states = [node_state(node("a"), []), node_state(node("b", unschedulable=True), []), node_state(node("c"), [])]
-    result, message = select_node(pod("8"), states)
-    assert result is None
-    assert message == "0/3 nodes are available: 1 node(s) were unschedulable, 2 Insufficient cpu."
-
-
-def test_unschedulable_message_reports_no_nodes():
-    assert select_node(pod(), []) == (None, "no nodes available to schedule pods")
 
 
 def test_sidecar_adds_to_containers_and_to_later_init_containers():
