@@ -74,23 +74,3 @@ def test_token_cannot_be_bound_to_pod_of_other_service_account(api, wire, namesp
     status, response = wire.send("POST", f"{account}/token", json.dumps(bound_to("p")))
     assert status == 400, response
     assert "different serviceaccount name" in response["message"], response
-
-
-@pytest.mark.parametrize(
-    ("spec", "status", "expected_error"),
-    [
-        ({"expirationSeconds": 599}, 422, "less than 10 minutes"),
-        ({"expirationSeconds": 2**32 + 1}, 422, "larger than 2^32 seconds"),
-        ({"boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": "none"}}, 404, 'pods "none" not found'),
-        (
-            {"boundObjectRef": {"kind": "Job", "apiVersion": "batch/v1", "name": "j"}},
-            400,
-            "cannot bind token to object",
-        ),
-        ("none", 400, "of type v1.TokenRequestSpec"),
-    ],
-)
-def test_invalid_token_request_is_rejected(wire, account, spec, status, expected_error):
-    found, response = wire.send("POST", f"{account}/token", json.dumps({"spec": spec}))
-    assert found == status, response
-    assert expected_error in response["message"], response

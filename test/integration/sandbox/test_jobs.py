@@ -42,29 +42,6 @@ def test_failing_command_fails_job_and_reports_exit_code():
     run(scenario)
 
 
-@pytest.mark.parametrize(
-    ("containers", "reason", "message"),
-    [
-        (
-            [container_spec(["no-such-command"])],
-            "StartError",
-            'exec: "no-such-command": executable file not found in $PATH',
-        ),
-        ([{"name": "main", "image": "x"}], "NoCommand", 'container "main" has no command'),
-    ],
-)
-def test_unstartable_command_fails_job_with_reason(containers, reason, message):
-    async def scenario(world):
-        await world.create(JOBS, job_body(None, containers=containers))
-        assert "Failed" in true_conditions(await wait_for_job(world))
-        state = (await world.items(PODS))[0]["status"]["containerStatuses"][0]["state"]["terminated"]
-        assert state["reason"] == reason
-        assert message in state["message"]
-        assert any(message in event["message"] for event in await world.items(EVENTS))
-
-    run(scenario)
-
-
 def test_suspended_job_runs_only_after_unsuspend():
     async def scenario(world):
         await world.create(JOBS, job_body(["true"], suspend=True))

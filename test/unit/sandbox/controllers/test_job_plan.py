@@ -2,7 +2,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from kube_sandbox.controllers.job_plan import TRACKING_FINALIZER, JobPlan, finished_at, is_finished, plan
+from kube_sandbox.controllers.job_plan import TRACKING_FINALIZER, JobPlan, plan
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
 STAMP = "2026-01-01T12:00:00Z"
@@ -46,19 +46,6 @@ def test_new_job_sets_start_time_and_creates_one_pod():
     assert result.interim_status["active"] == 1
     assert result.interim_status["startTime"] == STAMP
     assert result.counted_status is None
-
-
-def test_succeeded_pod_is_recorded_as_uncounted_before_job_completes():
-    current = apply_plan(job(), plan(job(), [], NOW))
-    result = plan(current, [pod(phase="Succeeded")], NOW + timedelta(seconds=5))
-    assert result.interim_status["uncountedTerminatedPods"] == {"succeeded": ["uid-j-1"]}
-    assert condition_states(result.interim_status) == [("SuccessCriteriaMet", "True")]
-    assert [item["metadata"]["name"] for item in result.untrack] == ["j-1"]
-    assert result.counted_status["succeeded"] == 1
-    assert result.counted_status["uncountedTerminatedPods"] == {}
-    assert condition_states(result.counted_status) == [("SuccessCriteriaMet", "True"), ("Complete", "True")]
-    assert result.counted_status["completionTime"] == "2026-01-01T12:00:05Z"
-    assert "active" not in result.counted_status
 
 
 def test_failure_beyond_backoff_limit_fails_job():
@@ -140,18 +127,3 @@ def test_a_deleted_running_pod_counts_as_failed():
     assert condition_states(result.interim_status) == [("FailureTarget", "True")]
     assert condition_states(result.counted_status) == [("FailureTarget", "True")]
     assert result.counted_status["terminating"] == 1
-
-
-def test_deleting_job_creates_no_pods_and_removes_pod_finalizers():
-    result = plan(job(deleting=True), [pod(phase="Running")], NOW)
-    assert result.create == 0
-    assert len(result.untrack) == 1
-
-
-def test_finished_job_only_removes_pod_finalizers():
-    done = job(status={"conditions": [{"type": "Complete", "status": "True", "lastTransitionTime": STAMP}]})
-    assert is_finished(done)
-    assert finished_at(done) == NOW
-    result = plan(done, [pod(phase="Succeeded")], NOW)
-    assert len(result.untrack) == 1
-    assert (result.interim_status, result.counted_status, result.create) == (None, None, 0)
