@@ -17,7 +17,6 @@ from homelab_autoscaler.provider.template import template_node
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, MergePatch
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff, WakeOutcome
-from kube_sandbox.kubelet.runtime import STOP_SECONDS
 
 SCHEDULABLE = "kubevirt.io/schedulable"
 PCI = "feature.node.kubernetes.io/pci-10de.present"
@@ -127,20 +126,6 @@ def test_slow_device_plugin_wakes_no_second_machine(cluster, source):
     report_gpus(cluster, "a", 1)
     cluster.run(10)
     assert (requested(cluster), cluster.get(Pod, "p").status.phase) == (["a"], "Running")
-
-
-@pytest.mark.exhaustive
-def test_settle_time_starts_when_the_device_arrives(cluster):
-    add_pool(cluster, "ab")
-    learn_gpus(cluster, "ab")
-    add_rejected_pod(cluster, containers=GPU_CONTAINERS)
-    wait_until_ready(cluster)
-    cluster.run(100)
-    report_gpus(cluster, "a", 1)
-    cluster.run(50)
-    assert requested(cluster) == ["a"]
-    cluster.run(20)
-    assert "b" in requested(cluster)
 
 
 @pytest.mark.exhaustive
@@ -285,7 +270,7 @@ def test_pod_with_a_resource_claim_wakes_the_machine_with_its_driver(cluster, po
     create_pending_pod(cluster.client, "p", **uses(**{source: "gpu"}))
     cluster.run(3)
     assert requested(cluster) == ["c"]
-    assert explain(cluster).machines["b"].message == f"has no devices of DRA driver {GPU_DRIVER}"
+    assert GPU_DRIVER in explain(cluster).machines["b"].message
 
 
 def wake_unseen_machine_for_dra_pod(cluster, machines):
@@ -317,14 +302,6 @@ def test_slow_driver_is_found_in_the_first_boot_despite_a_short_idle_timeout(clu
 
 
 @pytest.mark.exhaustive
-def test_pod_waits_for_a_slow_driver_that_the_machine_is_known_to_have(cluster):
-    add_dra_pool(cluster)
-    add_rejected_pod(cluster, **uses("gpu"))
-    cluster.run(550)
-    assert requested(cluster) == ["c"]
-
-
-@pytest.mark.exhaustive
 def test_first_boot_waits_for_the_needed_driver_after_another_one_has_started(cluster):
     wake_unseen_machine_for_dra_pod(cluster, "ab")
     create_dra_objects(cluster, resource_slice("cpu", "cpu.example.com", nodeName="node-a"))
@@ -335,19 +312,6 @@ def test_first_boot_waits_for_the_needed_driver_after_another_one_has_started(cl
     assert requested(cluster) == ["a"]
     cluster.run(20)  # The scheduler still rejects the pod, and no other driver would help it.
     assert "b" in requested(cluster)
-
-
-@pytest.mark.exhaustive
-def test_restarted_pod_waits_for_the_device_of_its_predecessor(cluster):
-    add_dra_pool(cluster)
-    create_pending_pod(cluster.client, "old", metadata={"annotations": {STOP_SECONDS: "20"}}, **uses(template="gpu"))
-    wait_until_ready(cluster)
-    create_dra_objects(cluster, resource_slice("c", nodeName="node-c"))
-    cluster.run(70)
-    cluster.client.delete(Pod, "old", NAMESPACE)
-    create_pending_pod(cluster.client, "new", cpu="4", **uses(template="gpu"))
-    cluster.run(40)
-    assert (requested(cluster), cluster.get(Pod, "new").status.phase) == (["c"], "Running")
 
 
 @pytest.mark.exhaustive

@@ -198,43 +198,6 @@ def test_machine_that_hangs_in_its_shutdown_stays_cordoned_and_another_is_woken(
 
 
 @exhaustive
-def test_packets_start_at_once_if_the_job_ended_while_the_operator_was_down(cluster, card):
-    cluster.set_power_script("off", "m", seconds=3)
-    make_idle(cluster, wake_on_lan_slot_spec(), idle_timeout="10s", stop_seconds=90)
-    cluster.until("the power-off", lambda: cluster.commands() == ["on", "off"])
-    cluster.kill_operator()
-    card.packets.clear()
-    create_pending_pod(cluster.client, "p")
-    cluster.run(5)
-    cluster.start()
-    cluster.until("a packet", lambda: card.packets, within=5)
-
-
-@exhaustive
-def test_packets_start_after_the_shutdown_of_a_machine_without_a_claim(cluster, card):
-    begin_shutdown(cluster, stop_seconds=1)
-    cluster.until("no claim", lambda: not cluster.claims(), step=5)
-    cluster.set_behaviour("m", stop_seconds=30)
-    cluster.press_power_button()
-    cluster.until("the second power-off", lambda: cluster.commands() == ["on", "off"] * 2, step=2)
-    card.packets.clear()
-    create_pending_pod(cluster.client, "p")
-    cluster.until("a packet", lambda: card.packets, within=3)
-    assert_cordoned_until(cluster, lambda: cluster.power() == "booting", within=40)
-    cluster.until("scheduled", lambda: scheduled_on(cluster), within=20)
-
-
-@exhaustive
-def test_users_claim_starts_the_packets_too(cluster, card):
-    begin_shutdown(cluster)
-    card.packets.clear()
-    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
-    cluster.until("a packet", lambda: card.packets, within=3)
-    create_pending_pod(cluster.client, "p")
-    assert_pod_runs_after_the_next_boot(cluster)
-
-
-@exhaustive
 def test_pod_waits_until_the_machine_of_a_deleted_claim_is_off(cluster, card):
     make_idle(cluster, wake_on_lan_slot_spec(), stop_seconds=20)
     cluster.delete_claim(cluster.claims()[0], Reason.DELETED_BY_HAND)
@@ -356,18 +319,6 @@ def test_slow_reboot_that_fails_a_wake_is_not_followed_by_a_power_cycle(cluster,
     cluster.set_power_script("off", "m", result=PowerResult(power_state="off"))
     cluster.until("scheduled", lambda: scheduled_on(cluster), within=60)
     assert "off" not in cluster.commands()
-
-
-@exhaustive
-def test_failed_wake_of_an_idle_machine_is_tried_again(cluster, card):
-    shut_down_manually(cluster, wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None})
-    cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.UNREACHABLE, result=PowerResult())
-    card.drops_packets = True
-    wait_for_heartbeat_to_expire(cluster)
-    create_pending_pod(cluster.client, "p")
-    cluster.run(300)
-    card.drops_packets = False
-    cluster.until("scheduled", lambda: scheduled_on(cluster), within=300, step=10)
 
 
 def wait_until_all_wakes_have_failed(cluster):

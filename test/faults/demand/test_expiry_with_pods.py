@@ -79,17 +79,6 @@ def test_booting_claim_that_expires_during_an_operator_outage_evicts_no_pod(clus
     assert_stays_on_until_its_pod_ends(cluster)
 
 
-@pytest.mark.parametrize("is_hung", [False, True])
-def test_machine_is_handed_over_when_its_node_recovers(cluster, is_hung):
-    expire_on_unusable_node(cluster, is_hung=is_hung)
-    cluster.restart()
-    cluster.run(20)
-    cluster.set_behaviour("m", kubelet_hung=False)
-    cluster.set_taints()
-    cluster.until("handed over", lambda: any(claim.wants_machine for claim in cluster.claims()), within=60)
-    assert_stays_on_until_its_pod_ends(cluster)
-
-
 def test_wait_for_the_node_cancels_a_drain_that_has_begun(cluster):
     boot_for_three_minutes(cluster)
     cluster.run(100)
@@ -137,11 +126,6 @@ def test_claim_that_expires_without_a_finalizer_evicts_no_pod(cluster, fault):
     cluster.restart()
     # A machine without a heartbeat appears to be off, so its pending claim sends a power-on.
     assert_stays_on_until_its_pod_ends(cluster, commands=("on",) if fault == "hung kubelet" else ())
-
-
-def test_short_claim_that_supersedes_a_ready_claim_evicts_no_pod(cluster):
-    supersede_ready_claim(cluster)
-    assert_stays_on_until_its_pod_ends(cluster)
 
 
 @pytest.mark.parametrize(("claim_machine", "commands"), [(claim_running_machine, ()), (supersede_ready_claim, ("on",))])

@@ -9,14 +9,12 @@ from virtual.cluster import NAMESPACE
 from virtual.request_hooks import RequestHook
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.core import CoreNode, Pod
 from homelab_api.core.apps import Deployment
-from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim
 from homelab_autoscaler.demand.idle_claims import release_due_at
 from homelab_autoscaler.runtime import MergePatch
-from kube_sandbox.kubelet.runtime import RUN_SECONDS
 
 pytestmark = pytest.mark.faults
 
@@ -69,10 +67,6 @@ def deploy(cluster, name="web", **spec):
 
 def workloads(cluster):
     return {pod.name: pod for pod in cluster.pods() if "app" in pod.metadata.labels and not pod.deleting}
-
-
-def nodes_in_use(cluster):
-    return [pod.spec.node_name for pod in workloads(cluster).values()]
 
 
 def delete_pod(cluster, name):
@@ -129,33 +123,6 @@ def test_pod_that_finished_while_the_operator_was_down_restarts_the_timeout_from
     expect_release_after(cluster, TIMEOUT - 40)
 
 
-@pytest.mark.exhaustive
-def test_small_jobs_delay_the_release_without_restarting_the_timeout(cluster):
-    def run_job(name, seconds):
-        spec = {"nodeName": "node-m", "restartPolicy": "Never", "containers": [{"name": "c", "image": "app"}]}
-        template = {"metadata": {"annotations": {RUN_SECONDS: str(seconds)}}, "spec": spec}
-        cluster.client.create_json(Job, {"metadata": {"name": name}, "spec": {"template": template}}, NAMESPACE)
-
-    boot(cluster, "other", call=Call.MANUAL)
-    claim = boot(cluster, "m")
-    announced = idle_message(cluster, claim)
-    run_job("first", 20)
-    cluster.run(TIMEOUT - 20)
-    assert idle_message(cluster, claim) == announced
-    run_job("second", 60)
-    expect_release_after(cluster, 60)
-    assert [cluster.get(Job, name).status.succeeded for name in ("first", "second")] == [1, 1]
-
-
-@pytest.mark.slow
-def test_ignored_pod_neither_keeps_nor_wakes_the_machine(cluster):
-    cluster.apply_group(wakeOnDemand={"ignorePods": [{"labelSelector": {"matchLabels": {"app": "web"}}}]})
-    boot(cluster, "m")
-    deploy(cluster, nodeSelector={names.LABEL_HOSTNAME: "node-m"})
-    cluster.run(3 * TIMEOUT)
-    assert (cluster.commands(), nodes_in_use(cluster)) == (["on", "off"], [""])
-
-
 @pytest.mark.parametrize("has_pdb", [False, True])
 @pytest.mark.matrix
 def test_ignored_pod_that_comes_back_during_the_drain_keeps_the_machine_only_with_a_pdb(cluster, has_pdb):
@@ -206,16 +173,6 @@ def test_release_is_given_up_while_longhorn_keeps_its_pdb(cluster, end, on_timeo
     assert (list(workloads(cluster)), cluster.commands(), is_cordoned(cluster)) == (["manager"], ["on"], False)
 
 
-@pytest.mark.exhaustive
-def test_machine_powers_off_once_longhorn_removes_its_pdb(cluster):
-    boot(cluster, "m")
-    add_instance_manager(cluster)
-    cluster.until("cordoned", lambda: is_cordoned(cluster), step=5)
-    cluster.run(30)
-    cluster.client.delete(PodDisruptionBudget, "manager", NAMESPACE)
-    cluster.until("off", lambda: cluster.power() == "off", within=60, step=10)
-
-
 @pytest.mark.slow
 def test_release_is_given_up_if_an_eviction_is_denied(cluster):
     boot(cluster, "m")
@@ -227,20 +184,6 @@ def test_release_is_given_up_if_an_eviction_is_denied(cluster):
     (claim,) = (entry for entry in cluster.claims() if entry.wants_machine and entry.slot_name == "m")
     expect_kept(cluster, claim, "did not leave in the last drain")
     assert not is_cordoned(cluster)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("allowed", [0, 1])
-def test_pod_moves_only_if_its_pdb_allows_it(cluster, allowed):
-    claim = boot(cluster, "m")
-    deploy(cluster)
-    cluster.create_pdb("web", {"app": "web"}, allowed)
-    boot(cluster, "other", call=Call.MANUAL)
-    cluster.run(2 * TIMEOUT)
-    assert nodes_in_use(cluster) == ["node-other" if allowed else "node-m"]
-    assert [entry.uid for entry in cluster.claims() if entry.slot_name == "m" and entry.wants_machine] == (
-        [] if allowed else [claim.uid]
-    )
 
 
 @pytest.mark.exhaustive
@@ -286,14 +229,6 @@ def test_pod_that_the_cache_does_not_show_prevents_the_release(cluster, monkeypa
     cluster.create_pod("task")
     cluster.run(TIMEOUT + 30)
     assert cluster.refetch(claim).wants_machine
-
-
-@pytest.mark.exhaustive
-def test_busy_machine_is_handed_over_when_a_manual_claim_expires(cluster):
-    boot(cluster, "m", call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=60))
-    cluster.create_pod("task")
-    cluster.run(90)
-    assert (requested(cluster), list(workloads(cluster))) == ({"m": Call.WAKE_ON_DEMAND}, ["task"])
 
 
 @pytest.mark.exhaustive

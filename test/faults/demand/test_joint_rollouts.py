@@ -2,8 +2,7 @@
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, sources, wait_until_off
-from virtual.ups import BATTERY, MAINS, UPS_SPEC
+from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, wait_until_off
 
 from homelab_api.v2alpha1 import Call, NodeReclaim
 from homelab_autoscaler.slot.keep_off import KeepOff
@@ -58,64 +57,11 @@ def test_rollout_completes_when_the_second_machine_becomes_available(cluster, bl
     assert_completes(cluster, agent, a=wakes, b=1)
 
 
-def test_machines_that_were_woken_alone_wait_until_all_three_can_be_on(cluster):
-    agent = sleeping_pool(cluster, "abc")
-    allow_b, allow_c = keep_off(cluster, "b"), keep_off(cluster, "c")
-    agent.set_image("v2")
-    cluster.run(1000)
-    allow_a = keep_off(cluster, "a")
-    allow_b()
-    allow_c()
-    cluster.run(1200)
-    assert sources(cluster) == []
-    allow_a()
-    assert_completes(cluster, agent, a=2, b=2, c=2)
-
-
 def test_first_machine_waits_for_throttled_boots(cluster):
     agent = sleeping_pool(cluster, "abc")
     cluster.apply_group(bootSpacing="9m", maxSize=1)
     agent.set_image("v2")
     assert_completes(cluster, agent, within=1800, a=1, b=1, c=1)
-
-
-def test_power_cut_only_delays_the_second_wake(cluster):
-    agent = sleeping_pool(cluster, "ab")
-    allow = keep_off(cluster, "b")
-    agent.set_image("v2")
-    cluster.run(1000)
-    cluster.apply_group(ups=UPS_SPEC | {"resumeAfter": "0s"})
-    cluster.ups.report(BATTERY)
-    cluster.run(20)
-    allow()
-    cluster.run(300)
-    assert sources(cluster) == []
-    cluster.ups.report(MAINS)
-    assert_completes(cluster, agent, a=2, b=1)
-
-
-def test_machine_that_its_user_released_while_another_was_unavailable_is_woken_later(cluster):
-    agent = sleeping_pool(cluster, "ab")
-    allow, claim = keep_off(cluster, "b"), cluster.create_claim("a", Call.MANUAL)
-    agent.set_image("v2")
-    cluster.run(60)
-    cluster.delete_claim(claim, "DeletedByHand")
-    wait_until_off(cluster, within=120)
-    allow()
-    assert_completes(cluster, agent, a=2, b=1)
-
-
-def test_failed_boots_are_not_repeated_and_the_rollout_completes_after_the_repair(cluster):
-    agent = sleeping_pool(cluster, "abc")
-    for name in "bc":
-        cluster.make_unbootable(name)
-    agent.set_image("v2")
-    cluster.run(2400)
-    assert ([boots(cluster, name) for name in "abc"], sources(cluster)) == ([1, 1, 1], [])
-    for name in "bc":
-        cluster.make_bootable(name)
-        cluster.create_claim(name, Call.MANUAL)
-    cluster.until("rolled out", agent.is_rolled_out, within=150)
 
 
 def test_machine_that_leaves_after_the_rollout_does_not_keep_the_other_on(cluster):

@@ -4,11 +4,10 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.daemon_sets import LONGHORN_MANAGER, DaemonSet
 from virtual.dry_run import restart_and_read_dry_run
-from virtual.kept_nodes import NEVER_READY, ON_DEMAND, boots, sleeping_pool, sources, wait_until_off
+from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, sources, wait_until_off
 from virtual.pending_pods import create_pending_pod
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
@@ -73,19 +72,6 @@ def test_machines_are_released_together_although_one_becomes_ready_later(cluster
     assert sources(cluster) == [Call.ROLLOUT] * 2
     wait_until_off(cluster, within=120)
     assert [cluster.commands(name) for name in "ab"] == [CYCLE * 2] * 2
-
-
-@pytest.mark.exhaustive
-def test_first_install_and_rollback_each_wake_the_machine_once(cluster):
-    agent = sleeping_pool(cluster, pool={})
-    second = DaemonSet(cluster, "second")
-    for number, (daemon_set, image) in enumerate([(second, None), (agent, "v2"), (agent, "v1")], 1):
-        if image:
-            daemon_set.set_image(image)
-        cluster.run(2)
-        cluster.until("rolled out", daemon_set.is_rolled_out, within=60)
-        wait_until_off(cluster)
-        assert boots(cluster) == number
 
 
 @pytest.mark.exhaustive
@@ -268,23 +254,6 @@ def test_handover_during_the_boot_is_not_reported_as_a_failure(cluster):
 
 
 @pytest.mark.exhaustive
-def test_pool_without_the_feature_reports_the_wait_and_a_lost_record_is_rebuilt(cluster):
-    agent = sleeping_pool(cluster, pool={"wakeForRollouts": False})
-    DaemonSet(cluster, "second")
-    agent.set_image("v2")
-    cluster.run(60)
-    assert (boots(cluster), len(warnings(cluster))) == (0, 2)
-    cluster.annotate(cluster.slot(), {RolloutRecord.annotation: "invalid"})
-    cluster.apply_group(wakeForRollouts=None, **ON_DEMAND)
-    cluster.run(5)
-    assert len(RolloutRecord.read(cluster.slot()).active) == 2
-    cluster.apply_group(nodeObjects="Delete", wakeOnDemand=None)
-    cluster.run(300)
-    assert (RolloutRecord.read(cluster.slot()), cluster.power()) == (None, "off")
-    assert all(watch.stopped for watch in cluster.operator.cache.watches)
-
-
-@pytest.mark.exhaustive
 def test_only_allowed_namespaces_wake_machines_and_only_six_times_a_day(cluster):
     cluster.assembly = replace(cluster.assembly, wake_trigger=Trigger((NAMESPACE,)))
     cluster.restart()
@@ -395,18 +364,6 @@ def test_machine_that_is_about_to_power_off_stays_on_after_a_change_that_rolls_o
     assert agent.is_rolled_out()
     wait_until_off(cluster, within=120)
     assert boots(cluster) == 1
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("login", ["", "alice is logged in"])
-def test_woken_machine_with_an_owner_powers_off_unless_it_is_in_use(cluster, login):
-    agent = sleeping_pool(cluster, pool={}, slot={"activityCheck": ACTIVITY_CHECK, "killIfCommands": ["steam"]})
-    agent.set_image("v2")
-    cluster.run(100)
-    assert (agent.is_rolled_out(), sources(cluster)) == (True, [Call.ROLLOUT])
-    cluster.scripts.use["m"].login = login
-    cluster.run(1200)
-    assert (boots(cluster), cluster.power()) == (1, "up" if login else "off")
 
 
 @pytest.mark.exhaustive

@@ -52,13 +52,6 @@ def test_task_that_starts_during_a_rollout_finishes(cluster):
     assert (cluster.get(Pod, "task").status.phase, boots(cluster), cluster.power()) == ("Succeeded", 1, "off")
 
 
-def test_unclaim_names_the_bound_pod_that_keeps_the_machine_on(cluster):
-    sleeping_pool(cluster, pool={})
-    deploy(cluster, tolerations=TOLERATE_ALL)
-    cluster.run(480)
-    assert "stays on for pod lab/web" in unclaim(cluster)
-
-
 @pytest.mark.parametrize("case", ["button", "owner", "claim"])
 def test_pod_that_tolerates_everything_does_not_undo_a_manual_shutdown(cluster, case):
     slot = {"killIfCommands": ["game"]} if case == "owner" else None

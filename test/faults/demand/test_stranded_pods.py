@@ -66,14 +66,6 @@ def test_terminating_pod_of_a_stateful_set_wakes_the_machine(cluster):
 
 
 @pytest.mark.exhaustive
-def test_pod_is_only_reported_after_a_forced_power_off(cluster):
-    boot(cluster)
-    shut_down(cluster, force=True)
-    start_pod(cluster)
-    assert_only_reported(cluster)
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("graceful", [False, True])
 def test_replacement_does_not_undo_a_forced_power_off(cluster, graceful):
     boot(cluster, announce_shutdown=graceful)

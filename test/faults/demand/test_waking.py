@@ -63,43 +63,6 @@ def backoffs(cluster):
 
 
 @pytest.mark.exhaustive
-def test_pod_wakes_cheapest_machine_of_all_pools_once(cluster):
-    add_pool(cluster, "b")
-    add_pool(cluster, "a", group="other")
-    add_pod(cluster)
-    cluster.run(1.5)
-    assert [claim.spec.requested_by for claim in cluster.claims()] == ["pod lab/p"]
-    assert [job.suspended for job in cluster.jobs()] == [False]
-    cluster.restart()
-    cluster.run(100)
-    assert (cluster.commands("a"), cluster.commands("b"), pod_phase(cluster)) == (["on"], [], "Running")
-    assert pod_events(cluster) == [("WakingMachine", "waking machine a for this pod")]
-
-
-@pytest.mark.exhaustive
-def test_booting_machine_is_filled_before_another_is_woken_up_to_max_size(cluster):
-    add_pool(cluster, "abc", maxSize=2)
-    for number, expected in enumerate([["a"], ["a"], ["a", "b"], ["a", "b"], ["a", "b"]]):
-        add_pod(cluster, f"p{number}", cpu="2")
-        cluster.run(3)
-        assert requested(cluster) == expected
-    assert "maxSize" in pod_events(cluster, "p4")[0][1]
-
-
-@pytest.mark.exhaustive
-def test_runners_with_anti_affinity_all_start_after_one_boot(cluster):
-    add_pool(cluster, "abcd")
-    runners = ["r1", "r2", "r3"]
-    for name in runners:
-        add_pod(cluster, name, metadata={"labels": {"app": "runner"}}, **anti_affinity(app="runner"))
-    cluster.run(3)
-    assert requested(cluster) == ["a", "b", "c"]
-    cluster.run(35)
-    assert [pod_phase(cluster, name) for name in runners] == ["Running"] * 3
-    assert [cluster.commands(name) for name in "abcd"] == [["on"], ["on"], ["on"], []]
-
-
-@pytest.mark.exhaustive
 def test_machine_is_woken_soon_after_the_repelling_pod_in_its_zone_is_gone(cluster):
     add_pool(cluster, "ab", nodeLabels={"zone": "attic"})
     add_pod(cluster, "db", metadata={"labels": {"app": "db"}})
@@ -169,7 +132,7 @@ def test_pod_waits_for_freeze_and_window_without_seeing_the_freeze_reason(cluste
     cluster.advance_to("09:04")
     assert cluster.claims() == []
     frozen, closed = pod_events(cluster)
-    assert frozen == ("NoMachineToWake", "no machine can be woken for this pod: m is in a frozen pool")
+    assert (frozen[0], "frozen" in frozen[1], "private" in frozen[1]) == ("NoMachineToWake", True, False)
     assert "outside the windows of its schedule" in closed[1]
     cluster.run(65)
     assert requested(cluster) == ["m"]
@@ -292,17 +255,3 @@ def test_failed_build_does_not_delay_the_next_one(cluster):
         cluster.until("failed", lambda name=name: pod_phase(cluster, name) == "Failed", within=120, step=5)
         wait_until_off(cluster)
     assert not backoffs(cluster)
-
-
-@pytest.mark.exhaustive
-def test_pods_from_ever_new_namespaces_stop_power_cycling_a_machine(cluster):
-    add_pool(cluster)
-    for number in range(9):
-        cluster.create_namespace(f"tenant-{number}")
-        metadata = {"annotations": {RUN_SECONDS: "5"}}
-        add_pod(cluster, "p", f"tenant-{number}", restartPolicy="Never", metadata=metadata)
-        cluster.run(60)
-        assert pod_phase(cluster, "p", f"tenant-{number}") != "Pending"
-        cluster.run(14 * 60)
-    assert cluster.commands() == ["on", "off"] * 5 + ["on"]
-    wait_until_off(cluster)

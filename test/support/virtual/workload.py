@@ -11,7 +11,7 @@ from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.controllers.replicas import DEPLOYMENTS
 from kube_sandbox.kubelet.node_agent import KubeletTimings
-from kube_sandbox.kubelet.runtime import EXIT_CODE, RUN_SECONDS
+from kube_sandbox.kubelet.runtime import RUN_SECONDS
 from virtual.cluster import VirtualCluster, run_sync
 
 if TYPE_CHECKING:
@@ -55,7 +55,6 @@ class Task:
         memory: The memory request in GiB.
         pinned_to: The machine that has the task's local volume, or "".
         is_service: Whether it is a Deployment, whose pod can be moved to another machine.
-        fails: Whether its container exits with an error. The Job then retries once.
     """
 
     workload: str
@@ -65,7 +64,6 @@ class Task:
     memory: float = 1
     pinned_to: str = ""
     is_service: bool = False
-    fails: bool = False
 
 
 @dataclass
@@ -163,7 +161,7 @@ def _manifest(task: Task, name: str, number: int) -> JsonObject:
     if task.is_service:
         spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
     else:
-        annotations = {RUN_SECONDS: str(task.seconds), EXIT_CODE: str(int(task.fails))}
+        annotations = {RUN_SECONDS: str(task.seconds)}
         metadata = {"labels": labels, "annotations": annotations}
         spec = {
             "backoffLimit": 1,
