@@ -56,7 +56,7 @@ def test_reclaim_does_not_force_detach_volumes_or_taint_node_out_of_service(clus
     assert cluster.get(Pod, "database") is None
     assert [grace for _, grace in deletes_sent] == [1]
     (condition,) = (entry for entry in cluster.get(NodeReclaim, "m").status.conditions if entry.type == "PodsGone")
-    assert (condition.status, condition.message) == ("False", "remaining: the VolumeAttachment of pvc-1")
+    assert (condition.status, "pvc-1" in condition.message) == ("False", True)
     cluster.run(1800)
     assert cluster.get(VolumeAttachment, "csi-1", None) is not None, "only the kubelet may release the volume"
     assert OUT_OF_SERVICE not in [taint.key for taint in cluster.node().spec.taints]

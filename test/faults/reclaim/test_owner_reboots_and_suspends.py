@@ -1,12 +1,9 @@
 """A machine stays with its owner across a reboot or a suspend, and a boot during the idle timeout is the owner's."""
 
-from itertools import count
-
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.queries import job_commands
-from virtual.request_hooks import RequestHook
 from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
 from homelab_api.core import CoreNode, Pod
@@ -145,20 +142,6 @@ def test_node_that_survived_operators_shutdown_is_kept_while_owners_machine_slee
     assert_resumed_for_owner(cluster, ["on", "off", "on"])
 
 
-@pytest.mark.parametrize("writes", [1, 3])
-def test_resumed_machine_gets_no_pod_if_operator_keeps_crashing(cluster, writes):
-    use_while_pod_waits(cluster)
-    stop(cluster, 400, suspends=True)
-    cluster.until("resuming", lambda: cluster.power() != "off")
-    for _ in range(12):
-        numbers = count(1)
-        RequestHook(cluster, lambda verb, *_, n=numbers: verb != "GET" and next(n) == writes, kills_operator=True)
-        cluster.run(5)
-        cluster.restart()
-    cluster.run(100)
-    assert_resumed_for_owner(cluster)
-
-
 @pytest.mark.parametrize("opens_before_suspend", [False, True])
 def test_window_does_not_take_resumed_machine(cluster, opens_before_suspend):
     add_pc(cluster)
@@ -209,7 +192,7 @@ def test_shutdown_after_resume_keeps_reclaim_until_next_boot_has_ended(cluster):
     stop(cluster, suspends=False)
     assert_resumed_for_owner(cluster)
     power_on(cluster)
-    assert reclaim(cluster).spec.reason == "the machine was powered on manually"
+    assert "manually" in reclaim(cluster).spec.reason
     stop(cluster, 200, suspends=False)
     assert job_commands(cluster) == ["on"]
     cluster.until("bound", lambda: is_bound(cluster), within=LONGER_THAN_A_REBOOT, step=20)

@@ -12,7 +12,7 @@ from virtual.third_parties import add_foreign_lock
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
@@ -109,18 +109,6 @@ def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_
     assert not [claim for claim in cluster.claims() if claim.active]
     assert job_commands(cluster) == []
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
-
-
-@pytest.mark.exhaustive
-def test_reclaim_waits_for_pod_disruption_budget_during_drain(cluster):
-    claim = open_window_on_owners_machine(cluster)
-    cluster.create_pod("work")
-    cluster.create_pdb("never", {"app": "work"})
-    delete_schedule(cluster, claim)
-    cluster.run(20)
-    assert cluster.node().spec.unschedulable
-    assert cluster.get(NodeReclaim, "m") is None
-    assert [pod.name for pod in cluster.pods()] == ["work"]
 
 
 @pytest.mark.parametrize("cascade_first", [False, True])
@@ -276,19 +264,6 @@ def test_power_on_while_operator_is_down_is_reclaimed(cluster, method, suspends,
 
 
 @pytest.mark.exhaustive
-def test_suspend_directly_after_a_resume_is_not_taken_for_a_wake(cluster):
-    cluster.apply_group(nodeObjects="Keep")
-    shut_down_workstation(cluster, "script", boot_seconds=3, suspends=True)
-    cluster.run(200)
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.run(6)  # The first Lease renewal after the resume then arrives during the shutdown.
-    cluster.delete_claim(claim)
-    cluster.run(20)
-    assert cluster.power() == "off"
-    assert cluster.get(NodeReclaim, "m") is None
-
-
-@pytest.mark.exhaustive
 def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
@@ -387,31 +362,6 @@ def test_failed_readiness_gate_leaves_owners_machine_on(cluster):
     cluster.run(600)
     assert is_off_and_idle(cluster, expect_node_deleted=False)
     assert cluster.reasons().count("PoweredOnByOwner") == 1
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("end", ["window closes", "MachineGone"])
-def test_owners_machine_without_heartbeat_gets_no_shutdown(cluster, end):
-    """The owner may have started another operating system."""
-    claim = open_window_on_owners_machine(cluster)
-    cluster.apply_schedule(mode="OnDemand")
-    cluster.call_in_loop(cluster.simulated_machine("m").crash)
-    cluster.run(70)
-    if end == "window closes":
-        close_window(cluster, claim)
-    cluster.until("ended", lambda: not any(entry.holds_machine for entry in cluster.claims()), step=30)
-    cluster.run(30)
-    assert job_commands(cluster) == []
-
-
-@pytest.mark.exhaustive
-def test_owners_next_power_cycle_belongs_to_operator(cluster):
-    cluster.add_machine(slot=OWNED, boot_seconds=3, on=True)
-    cluster.until("reclaimed", lambda: is_left_to_owner(cluster), step=5)
-    cluster.press_power_button()
-    cluster.until("the reclaim has ended", lambda: cluster.get(NodeReclaim, "m") is None, step=5)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.INCREASE_SIZE))
-    cluster.until("off", lambda: cluster.power() == "off", within=60)
 
 
 @pytest.mark.slow

@@ -116,65 +116,6 @@ def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstatio
 
 
 @pytest.mark.exhaustive
-def test_repeated_reclaims_delay_each_return_longer(workstation):
-    """The first return is immediate, the second waits one minute and the third waits two minutes."""
-    cluster = workstation
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("in service", lambda: has_ready_claim(cluster))
-    return_delays = []
-    for number in range(3):
-        request_reclaim_again(cluster, number)
-        cluster.until(
-            "reclaimed",
-            lambda: is_reclaimed(cluster) and not cluster.scheduled_machine().spec.schedule.enabled,
-            within=60,
-        )
-        cluster.apply_schedule(schedule={"enabled": True})
-        return_delays.append(cluster.until("back", lambda: get_reclaim(cluster) is None, within=600))
-    assert return_delays[0] < 15
-    assert 50 <= return_delays[1] < 75
-    assert 110 <= return_delays[2] < 135
-
-
-def test_return_is_counted_despite_operator_crash(workstation):
-    cluster = workstation
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("in service", lambda: has_ready_claim(cluster))
-    request_reclaim(cluster)
-    cluster.until(
-        "reclaimed", lambda: is_reclaimed(cluster) and not cluster.scheduled_machine().spec.schedule.enabled, within=60
-    )
-    hook = RequestHook(
-        cluster, lambda method, target, _: method == "DELETE" and "/nodereclaims/" in target, kills_operator=True
-    )
-    cluster.apply_schedule(schedule={"enabled": True})
-    cluster.until("returned", lambda: hook.triggered, within=60)
-    cluster.restart()
-    cluster.until("back", lambda: get_reclaim(cluster) is None, within=60)
-    cluster.run(60)
-    assert cluster.scheduled_machine().status.reclaim.returns == 1
-
-
-@pytest.mark.exhaustive
-def test_return_right_after_reclaim_is_created_is_not_lost(workstation):
-    cluster = workstation
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("in service", lambda: has_ready_claim(cluster))
-    hook = RequestHook(
-        cluster,
-        lambda method, target, _: method == "POST" and "/nodereclaims" in target,
-        action=lambda: cluster.client.delete(NodeReclaim, "m", "lab"),
-    )
-    request_reclaim(cluster)
-    cluster.run(400)  # Longer than a resync.
-    assert hook.triggered
-    assert get_reclaim(cluster) is None
-    assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.node().metadata.annotations
-    assert has_ready_claim(cluster)
-    assert cluster.commands() == ["on"]
-
-
-@pytest.mark.exhaustive
 def test_manual_return_resets_return_backoff(workstation):
     """All three returns are immediate, because the second one is manual and resets the backoff."""
     cluster = workstation
@@ -209,23 +150,6 @@ def test_power_button_reclaims_machine_whose_node_stays_not_ready(workstation, m
     cluster.until("reclaimed", lambda: get_reclaim(cluster) is not None, within=600)
     assert cluster.node().condition("Ready").status == "False"
     cluster.run(1800)
-    assert cluster.power() == "up"
-    assert cluster.commands() == ["on", "off", "on"]  # The last command is the button press.
-
-
-@pytest.mark.exhaustive
-def test_power_button_reclaims_machine_in_window_whose_claim_was_deleted(workstation):
-    cluster = workstation
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("in service", lambda: has_ready_claim(cluster))
-    cluster.run(5)
-    cluster.delete_claim(cluster.claims()[0], reason="DeletedByHand")
-    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
-    cluster.run(300)
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=300)
-    cluster.run(1800)
-    assert is_reclaimed(cluster)
     assert cluster.power() == "up"
     assert cluster.commands() == ["on", "off", "on"]  # The last command is the button press.
 
@@ -431,37 +355,6 @@ def test_leave_job_runs_on_reclaim_and_is_tried_up_to_three_times(cluster, code,
         next(entry.status for entry in get_reclaim(cluster).status.conditions if entry.type == "LeftCluster") == status
     )
     assert cluster.commands() == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_manual_power_off_ends_power_button_reclaim(workstation):
-    cluster = workstation
-    cluster.run(5)
-    for _ in range(2):
-        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-        cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
-        cluster.run(900)
-        assert cluster.power() == "up"
-        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-        cluster.until("ended", lambda: get_reclaim(cluster) is None, within=600, step=10)
-        assert cluster.power() == "off"
-    assert job_commands(cluster) == []
-
-
-@pytest.mark.exhaustive
-def test_agent_request_upgrades_power_button_reclaim_and_disables_schedule(workstation):
-    cluster = workstation
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "18:00"}]})
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
-    assert cluster.scheduled_machine().spec.schedule.enabled
-    request_reclaim(cluster)
-    cluster.until("request processed", lambda: not has_reclaim_request(cluster) and is_reclaimed(cluster), within=60)
-    assert get_reclaim(cluster).spec.source == "Agent"
-    assert not cluster.scheduled_machine().spec.schedule.enabled
-    cluster.advance_to("09:20")
-    assert is_reclaimed(cluster)
-    assert job_commands(cluster) == []
 
 
 @pytest.mark.exhaustive

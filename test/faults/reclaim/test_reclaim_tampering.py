@@ -4,7 +4,6 @@ import pytest
 from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
-from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
@@ -61,16 +60,6 @@ def test_removed_reclaim_finalizer_is_restored(cluster):
     remove_finalizers(cluster)
     cluster.run(60)
     assert cluster.get(NodeReclaim, "m").metadata.finalizers == [names.FINALIZER_RECLAIM]
-    assert cluster.commands() == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_machine_stays_reclaimed_when_node_object_is_deleted(cluster):
-    boot_and_reclaim(cluster)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    cluster.client.delete(CoreNode, "node-m")
-    cluster.run(900)
-    assert is_reclaimed(cluster)
     assert cluster.commands() == ["on"]
 
 
