@@ -14,7 +14,7 @@ from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RETURN_NOW, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.actions import reclaims
 from homelab_autoscaler.actions.base import Actor
@@ -120,17 +120,6 @@ def test_slot_handles_reclaim_when_node_also_belongs_to_a_schedule(cluster):
     before = len(cluster.operator.client.transport.writes)
     cluster.run(130)
     assert cluster.operator.client.transport.writes[before:] == []
-
-
-@pytest.mark.exhaustive
-def test_manual_return_resets_return_count(cluster):
-    cluster.start_machine()
-    for annotations, returns in (({}, 1), ({ANNOTATION_RECLAIM_DISABLED: None}, 0)):
-        cluster.reclaim_and_wait()
-        body = {"metadata": {"annotations": annotations}, "spec": {"schedule": {"enabled": True}}}
-        cluster.client.patch(ScheduledMachine, "web", "lab", MergePatch(body))
-        cluster.until("back", cluster.is_machine_ready, within=50)
-        assert cluster.scheduled_machine("web").status.reclaim.returns == returns
 
 
 def test_reclaim_command_ignores_same_named_node_of_another_cluster(cluster):

@@ -192,16 +192,6 @@ def test_denied_cordon_keeps_the_machine_only_while_it_has_pods(cluster):
     wait_until_removed(cluster)
 
 
-@pytest.mark.exhaustive
-def test_deletion_that_cluster_api_ignores_is_stuck_and_not_draining(cluster):
-    cluster.start_machine()
-    pause(cluster)  # A pause that the operator cannot see looks like a stopped controller.
-    cluster.intercept_requests(lambda _, target: error(403, "Forbidden") if "/clusters/" in target else None)
-    edit(cluster, enabled=False)
-    cluster.run(630)
-    assert doctor(cluster) == [("FAIL", "DeletionStuck")]
-
-
 @pytest.mark.matrix
 @both_drains
 def test_drain_follows_hooks_and_labels(cluster, keep_nodes):

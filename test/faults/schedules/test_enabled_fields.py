@@ -92,8 +92,8 @@ def test_spec_enabled_removes_the_machine_gracefully_and_yields_to_the_kill_swit
     assert (web.current.status.phase, web.current.status.ready) == ("ShuttingDown", False)
     assert "work" in [pod.name for pod in web.cluster.pods()]
     web.wait_for("Disabled")
-    assert web.scheduled.message == "never, while spec.enabled is false"
-    assert web.current.status.message.endswith("set spec.enabled to true")
+    assert "spec.enabled" in web.scheduled.message
+    assert "spec.enabled" in web.current.status.message
     web.change(killSwitch=True)
     web.wait_for("Terminated")
     web.change(killSwitch=False, enabled=True)

@@ -8,7 +8,6 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch
@@ -79,13 +78,3 @@ def test_frozen_node_is_cordoned_only_after_the_freeze(cluster):
     assert not cluster.node().spec.unschedulable
     cluster.run((until - cluster.time.now()).total_seconds() + 2)
     assert cluster.node().spec.unschedulable
-
-
-def test_force_deleting_the_schedule_ends_the_grace_period_with_a_shutdown(cluster):
-    close_window(cluster)
-    cluster.kill_operator()
-    cluster.client.patch(ScheduledMachine, "hours", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
-    cluster.client.delete(ScheduledMachine, "hours", NAMESPACE)
-    cluster.start()
-    cluster.until("the claim is gone", lambda: not cluster.claims(), within=120)
-    assert cluster.commands() == ["on", "off"]

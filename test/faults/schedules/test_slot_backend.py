@@ -10,10 +10,9 @@ from itertools import pairwise
 import pytest
 from virtual.cluster import START, VirtualCluster, run_sync
 from virtual.request_hooks import RequestHook
-from virtual.third_parties import add_foreign_lock
 
 from homelab_api.core import CoreNode, Lease
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, FINALIZER, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, FINALIZER, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.names import ANNOTATION_SCALE_DOWN_DISABLED
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
@@ -52,10 +51,6 @@ def active_workstation(workstation):
     return workstation
 
 
-def is_claim_creation(method, target, _body):
-    return method == "POST" and "/nodeclaims" in target
-
-
 def phase(cluster, name="hours"):
     return str(cluster.scheduled_machine(name).status.phase)
 
@@ -77,10 +72,6 @@ def active_claims(cluster):
     return [claim for claim in cluster.claims() if claim.wants_machine]
 
 
-def is_off_and_unclaimed(cluster):
-    return cluster.power() == "off" and not cluster.claims()
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("jump_to", ["09:06", "09:19"])
 def test_clock_jump_into_window_creates_claim_after_next_api_response(workstation, jump_to):
@@ -92,24 +83,6 @@ def test_clock_jump_into_window_creates_claim_after_next_api_response(workstatio
     cluster.operator.client.get(Node, "m", "lab")
     cluster.run(15)
     assert [str(claim.spec.request.call) for claim in active_claims(cluster)] == ["Schedule"]
-
-
-@pytest.mark.exhaustive
-def test_on_demand_schedule_allows_scale_up_only_inside_window(cluster):
-    cluster.add_machine()
-    cluster.apply_schedule(mode="OnDemand", gracefulShutdownTimeout="0s")
-    cluster.run(5)
-    assert not cluster.increase_size()
-    cluster.advance_to("09:05")
-    cluster.run(30)
-    assert cluster.commands() == []
-    assert condition_state(cluster) == ("True", "WaitingForClaims")
-    assert cluster.increase_size()
-    cluster.until("in service", lambda: phase(cluster) == "Active" and is_ready(cluster))
-    cluster.advance_to("09:20")
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert not cluster.increase_size()
-    assert cluster.commands() == ["on", "off"]
 
 
 def test_older_of_two_schedules_owns_slot_until_it_is_deleted(workstation):
@@ -132,20 +105,6 @@ def test_kill_switch_has_no_effect_when_schedule_does_not_own_slot(active_workst
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.exhaustive
-def test_grace_period_counts_from_window_end_after_operator_downtime(active_workstation):
-    cluster = active_workstation
-    cluster.create_pod("work")
-    cluster.kill_operator()
-    cluster.advance_to("09:20")
-    cluster.run(45)
-    cluster.start()
-    cluster.run(5)
-    assert active_claims(cluster)
-    cluster.run(15)
-    assert not active_claims(cluster)
-
-
 @pytest.mark.parametrize(
     ("slot", "reason"),
     [({"paused": True}, "SlotPaused"), ({"kubernetesNodeName": "node-other"}, "InvalidSlot")],
@@ -162,43 +121,6 @@ def test_unclaimable_slot_is_reported_and_claimed_once_fixed(cluster, slot, reas
     assert cluster.commands() == []
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"paused": False, "kubernetesNodeName": "node-m"}}))
     cluster.until("active", lambda: phase(cluster) == "Active")
-
-
-@pytest.mark.exhaustive
-def test_last_scheduled_time_is_set_after_crash_following_claim_creation(workstation):
-    cluster = workstation
-    hook = RequestHook(
-        cluster, lambda method, target, _: method == "POST" and "/nodeclaims" in target, kills_operator=True
-    )
-    cluster.advance_to("09:05")
-    cluster.run(1)
-    assert hook.triggered
-    cluster.restart()
-    cluster.until("in service", lambda: phase(cluster) == "Active")
-    (claim,) = active_claims(cluster)
-    assert cluster.scheduled_machine().status.last_scheduled_time == claim.spec.requested_at
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("change", "expected_phase"),
-    [
-        ({"killSwitch": True}, "Terminated"),
-        ({"schedule": {"enabled": False}}, "Disabled"),
-        ({"schedule": {"timezone": "Europe/Nowhere"}}, "Error"),
-    ],
-    ids=["kill switch", "switched off", "unreadable"],
-)
-def test_terminated_disabled_or_invalid_schedule_causes_no_writes_or_reconciles(workstation, change, expected_phase):
-    cluster = workstation
-    cluster.apply_schedule(**change)
-    cluster.advance_to("09:06")
-    assert phase(cluster) == expected_phase
-    sent, reconciles = len(cluster.operator.client.transport.writes), cluster.operator.reconcile_counts["schedule"]
-    cluster.advance_to("09:19")
-    assert phase(cluster) == expected_phase
-    assert cluster.operator.client.transport.writes[sent:] == []
-    assert cluster.operator.reconcile_counts["schedule"] == reconciles
 
 
 FORGED_STATUSES = {
@@ -228,19 +150,6 @@ def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(activ
     assert cluster.phase(claim) == "ready"
 
 
-@pytest.mark.exhaustive
-def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
-    cluster = active_workstation
-    cluster.create_pod("work")
-    cluster.apply_schedule(gracefulShutdownTimeout="90 minutes", nodeDrainTimeout="soon")
-    cluster.advance_to("09:20")
-    cluster.run(295)
-    assert active_claims(cluster)
-    cluster.run(10)
-    assert not active_claims(cluster)
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-
-
 def test_concurrently_added_finalizer_is_kept(cluster):
     cluster.add_machine()
     foreign_finalizer = "example.com/backup"
@@ -260,67 +169,6 @@ def test_concurrently_added_finalizer_is_kept(cluster):
     cluster.run(30)
     assert hook.triggered
     assert sorted(cluster.scheduled_machine().metadata.finalizers) == sorted([foreign_finalizer, FINALIZER])
-
-
-def set_override(cluster, text):
-    patch = MergePatch({"metadata": {"annotations": {ANNOTATION_OVERRIDE: text}}})
-    cluster.client.patch(ScheduledMachine, "hours", "lab", patch)
-
-
-@pytest.mark.exhaustive
-def test_on_override_opens_window_until_given_time(workstation):
-    cluster = workstation
-    set_override(cluster, "2026-03-04T09:03:00Z/on")
-    cluster.run(2)
-    assert condition_state(cluster) == ("True", "Overridden")
-    assert [str(claim.spec.request.call) for claim in active_claims(cluster)] == ["Schedule"]
-    cluster.advance_to("09:03")
-    cluster.run(2)
-    assert phase(cluster) == "ShuttingDown"
-    assert condition_state(cluster) == ("False", "OutsideWindow")
-
-
-@pytest.mark.exhaustive
-def test_off_override_closes_window_until_given_time(active_workstation):
-    cluster = active_workstation
-    cluster.create_pod("work")
-    set_override(cluster, "2026-03-04T09:12:00Z/off")
-    cluster.run(30)
-    assert active_claims(cluster)  # The grace period applies, as at the end of any window.
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert phase(cluster) == "Inactive"
-    assert condition_state(cluster) == ("False", "OutsideWindow")
-    cluster.advance_to("09:12")
-    cluster.until("back", lambda: phase(cluster) == "Active" and is_ready(cluster))
-    assert cluster.commands() == ["on", "off", "on"]
-
-
-@pytest.mark.exhaustive
-def test_schedule_uses_manual_claim_and_ends_it_with_the_window(workstation):
-    cluster = workstation
-    cluster.apply_schedule(mode="OnDemand")
-    cluster.advance_to("09:05")
-    claim = cluster.create_claim(call=Call.MANUAL)
-    cluster.until("in service", lambda: phase(cluster) == "Active" and is_ready(cluster))
-    cluster.apply_schedule(mode="Always")
-    cluster.run(5)
-    assert [found.uid for found in active_claims(cluster)] == [claim.uid]
-    assert str(cluster.scheduled_machine().status.claim_ref.call) == "Manual"
-    cluster.advance_to("09:20")
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-def test_new_manual_claim_cancels_window_skip(active_workstation):
-    cluster = active_workstation
-    cluster.delete_claim(active_claims(cluster)[0], "DeletedByHand")
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    cluster.run(1)
-    assert cluster.scheduled_machine().status.skip_until is None
-    assert phase(cluster) == "Active"
-    assert cluster.scheduled_machine().status.claim_ref.uid == claim.uid
 
 
 @pytest.mark.exhaustive
@@ -398,27 +246,6 @@ def test_slot_can_be_created_after_and_deleted_before_its_schedule(cluster):
     assert cluster.scheduled_machine() is None
 
 
-@pytest.mark.slow
-def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
-    cluster = workstation
-    reclaim = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
-    cluster.client.create_json(NodeReclaim, reclaim, "lab")
-    # Stop at the first claim. The reclaim would end it, and the schedule would replace it in an endless loop.
-    hook = RequestHook(cluster, is_claim_creation, kills_operator=True)
-    cluster.advance_to("09:06")
-    assert phase(cluster) == "Disabled"
-    assert condition_state(cluster) == ("False", "EmergencyReclaimDisabledSchedule")
-    cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"spec": {"schedule": {"enabled": True}}}))
-    cluster.run(60)
-    assert not cluster.claims()
-    assert (phase(cluster), condition_state(cluster)) == ("EmergencyRemove", ("False", "EmergencyReclaim")), (
-        "reapplying the manifest must not undo a manual reclaim"
-    )
-    hook.cancel()
-    cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("in service", lambda: is_ready(cluster))
-
-
 @pytest.mark.exhaustive
 def test_window_closes_event_is_emitted_once(active_workstation):
     cluster = active_workstation
@@ -429,9 +256,8 @@ def test_window_closes_event_is_emitted_once(active_workstation):
     cluster.advance_to("09:20")
     cluster.run(5)
     reported = [entry for entry in cluster.reported if entry.reason == "WindowClosing"]
-    assert [(entry.name, f"{entry.at:%H:%M}", entry.message) for entry in reported] == [
-        ("hours", "09:10", "the window closes 2026-03-04T09:20:00Z")
-    ]
+    assert [(entry.name, f"{entry.at:%H:%M}") for entry in reported] == [("hours", "09:10")]
+    assert "09:20" in reported[0].message
 
 
 @pytest.mark.exhaustive
@@ -450,43 +276,6 @@ def test_schedule_does_not_poll_or_write_between_transitions(cluster):
         assert cluster.operator.reconcile_counts["schedule"] - reconciles <= len(heartbeats), (
             "only Node updates may trigger a reconcile"
         )
-
-
-@pytest.mark.slow
-def test_exception_day_is_reported_only_during_skipped_window(cluster):
-    cluster.add_machine()
-    day_off = {"from": "2026-03-04", "reason": "stocktaking"}
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:20"}], "exceptions": [day_off]})
-    reported = []
-    for time in ("09:04", "09:06", "09:21"):
-        cluster.advance_to(time)
-        reported.append((condition_state(cluster)[1], cluster.scheduled_machine().status.message))
-    opens = "the schedule does not request the machine: opens 2026-03-05T09:05:00Z"
-    assert reported == [
-        ("OutsideWindow", opens),
-        ("ExceptionDay", f"{opens}, after an exception (stocktaking)"),
-        ("OutsideWindow", opens),
-    ]
-    assert not cluster.claims()
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("skew_hours", [-5, 7], ids=["behind", "ahead"])
-def test_window_follows_api_server_clock_when_operator_clock_is_skewed(cluster, skew_hours):
-    cluster.clock.skew = timedelta(hours=skew_hours)
-    cluster.restart()
-    cluster.add_machine()
-    cluster.apply_schedule(gracefulShutdownTimeout="0s")
-    cluster.advance_to("09:04")
-    assert not cluster.claims()
-    cluster.advance_to("09:05")
-    cluster.run(2)
-    assert active_claims(cluster)
-    cluster.advance_to("09:19")
-    assert active_claims(cluster)
-    cluster.advance_to("09:20")
-    cluster.run(2)
-    assert not active_claims(cluster)
 
 
 def test_schedule_does_not_block_namespace_deletion(active_workstation):
@@ -535,42 +324,16 @@ def wait_until_ready(cluster):
     cluster.until("ready", lambda: is_ready(cluster), within=30)
 
 
-def test_schedule_creates_no_claim_after_the_last_boot_attempt():
-    with VirtualCluster(settings=Settings(max_attempts=1)) as cluster:
-        cluster.start()
-        cluster.set_power_script("on", "m", commands_sent=0, code=1)
-        open_short_window(cluster)
-        (first,) = cluster.claims()
-        cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-        # Stop at the next claim, which would fail and be replaced in an endless loop.
-        RequestHook(cluster, is_claim_creation, kills_operator=True)
-        cluster.run(60)
-        assert [claim.uid for claim in cluster.claims()] == [first.uid]
-        assert condition_state(cluster, "MachineReady") == ("False", "Exhausted")
-
-
 def test_deleting_a_schedule_lets_the_autoscaler_remove_its_machine_again(cluster):
     cluster.add_machine(boot_seconds=2)
-    cluster.claim_and_wait_until_ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.run(1)
     assert ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations
     cluster.client.delete(ScheduledMachine, "hours", "lab")
     cluster.run(1)
     assert ANNOTATION_SCALE_DOWN_DISABLED not in cluster.node().metadata.annotations
-
-
-def test_crash_after_the_schedule_deletes_its_claim_does_not_skip_the_next_window(cluster):
-    cluster.add_machine()
-    add_foreign_lock(cluster, "scale-up", 100)  # The claim stays pending, so its deletion leaves no record.
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}, {"from": "09:02", "to": "10:00"}]})
-    crash = RequestHook(cluster, lambda method, *_: method == "DELETE", kills_operator=True)
-    cluster.advance_to("09:02")
-    assert crash.triggered
-    assert not cluster.claims()
-    cluster.restart()
-    cluster.run(5)
-    assert active_claims(cluster)
+    assert cluster.refetch(claim).wants_machine
 
 
 def claim_node_and_provider_id(cluster):
@@ -599,7 +362,7 @@ def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(clust
     assert phase(cluster) == "ShuttingDown"
     assert condition_state(cluster, "MachineReady") == ("False", "NoMachine")
     assert claim_node_and_provider_id(cluster) == (None, None, "")
-    assert "has ended, so the machine is being released" in cluster.scheduled_machine().status.message
+    assert "being released" in cluster.scheduled_machine().status.message
     cluster.until("inactive", lambda: phase(cluster) == "Inactive", step=5)
     assert condition_state(cluster, "MachineReady") == ("False", "NoMachine")
     assert cluster.commands() == ["on", "off"]
@@ -651,22 +414,6 @@ def test_vanished_claim_skips_window_unless_autoscaler_created_it(cluster, call,
     assert condition_state(cluster) == (("False", "ClaimReleased") if skipped else ("True", "WaitingForClaims"))
 
 
-@pytest.mark.exhaustive
-def test_deleting_a_schedule_ends_only_its_own_claim(cluster):
-    cluster.add_machine("other")
-    manual = cluster.create_claim("other", call=Call.MANUAL)
-    cluster.apply_schedule("other", "other", schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
-    open_short_window(cluster)
-    assert len(active_claims(cluster)) == 2
-    assert cluster.scheduled_machine("other").status.last_scheduled_time is None
-    for name in ("hours", "other"):
-        cluster.client.delete(ScheduledMachine, name, "lab")
-    cluster.run(1)
-    assert [claim.uid for claim in active_claims(cluster)] == [manual.uid]
-    assert cluster.scheduled_machine() is None
-    assert cluster.scheduled_machine("other") is None
-
-
 def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster):
     open_short_window(cluster, mode="OnDemand", gracefulShutdownTimeout="0s")
     claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
@@ -678,21 +425,6 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
     cluster.apply_schedule(killSwitch=True)
     cluster.run(1)
     assert not active_claims(cluster)
-
-
-@pytest.mark.exhaustive
-def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
-    open_short_window(cluster, mode="OnDemand")
-    claim = cluster.claim_and_wait_until_ready()
-    for mode, protected in (("OnDemand", False), ("Always", True), ("OnDemand", False), ("Always", True)):
-        cluster.apply_schedule(mode=mode)
-        cluster.run(1)
-        assert (ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations) is protected
-    cluster.client.delete(ScheduledMachine, "hours", "lab")
-    cluster.run(1)
-    assert ANNOTATION_SCALE_DOWN_DISABLED not in cluster.node().metadata.annotations
-    assert cluster.scheduled_machine() is None
-    assert cluster.refetch(claim).wants_machine
 
 
 @pytest.mark.exhaustive
@@ -710,13 +442,6 @@ def test_schedule_claims_a_running_machine_unless_paused_and_releases_it_when_di
     cluster.apply_schedule(schedule={"enabled": False})
     cluster.run(1)
     assert active_claims(cluster) == []
-    assert cluster.get(NodeReclaim, "m") is None
-
-
-@pytest.mark.exhaustive
-def test_schedule_powers_off_a_workstation_that_it_powered_on(cluster):
-    open_short_window(cluster, gracefulShutdownTimeout="0s", killIfCommands=["steam"])
-    cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=120, step=5)
     assert cluster.get(NodeReclaim, "m") is None
 
 

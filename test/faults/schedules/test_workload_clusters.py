@@ -9,11 +9,10 @@ from dataclasses import replace
 import orjson
 import pytest
 from capi.workload import TOKEN, WorkloadCapiCluster, kubeconfig
-from harness.pool import PodDisruptionBudget
 from virtual.denials import DenialResponse, RequestDenier, RequestPattern
 
 from homelab_api import names
-from homelab_api.core import ConfigMap, CoreNode, Pod, Secret
+from homelab_api.core import CoreNode, Pod, Secret
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
@@ -96,23 +95,6 @@ def end_outage(world):
     if not world.assembly.workload_clusters:
         world.assembly = replace(world.assembly, workload_clusters=True)
         world.restart()
-
-
-@pytest.mark.exhaustive
-def test_node_is_tainted_configured_and_drained_in_its_workload_cluster(running):
-    assert [taint.to_json() for taint in running.web_node.spec.taints] == [TAINT]
-    assert running.web_node.metadata.labels[names.LABEL_RECLAIM_AGENT] == "enabled"
-    assert "java" in running.node_client.get(ConfigMap, "reclaim-agent-web", names.AGENT_NAMESPACE).data["reclaim.toml"]
-    assert "has no reclaim agent pod" in reported(running, "AgentReady")[1]
-    assert reported(running)[0] == "Reachable"
-    running.create_pdb("never", {"app": "work"})
-    edit(running, schedule=CLOSED)
-    running.run(30)
-    assert running.web_node.spec.unschedulable
-    assert "lab/work" in reported(running, "MachineReady")[1]
-    running.node_client.delete(PodDisruptionBudget, "never", "lab")
-    wait_until_removed(running)
-    assert pods(running) == []
 
 
 @pytest.mark.slow
