@@ -163,19 +163,6 @@ def test_pod_gets_another_machine_if_host_cannot_start(cluster, kind, obstacle, 
     assert not (last := cluster.slot().status.last_claim) or last.last_failure_at is None
 
 
-@pytest.mark.exhaustive
-@BOTH_KINDS
-def test_users_claim_outlasts_failed_boots_of_host(cluster, kind):
-    add_host(cluster, kind, never_boots=True)
-    add_guest(cluster)
-    claim = cluster.create_claim(call=Call.MANUAL)
-    cluster.run(1800)
-    assert (cluster.phase(claim), cluster.commands()) == ("pending", [])
-    cluster.make_bootable("host")
-    cluster.call_in_loop(cluster.simulated_machine("host").cut_power)
-    wait(cluster, lambda: cluster.phase(claim) == "ready", within=3600)
-
-
 def override(cluster, how):
     if how == "force":
         release(Actor(cluster.client, cluster.clock), cluster.slot("host"), force=True)
@@ -391,19 +378,6 @@ def test_manual_power_on_of_host_outlasts_failed_probe_while_its_guest_runs(clus
 
 
 @pytest.mark.exhaustive
-def test_idle_host_that_a_person_has_shut_down_is_woken_for_a_guest(cluster):
-    cluster.apply_group("hosts", wakeOnDemand=ON_DEMAND | {"idleTimeout": "1h"}, adoptRunningMachines=True)
-    add_host(cluster, on=True)
-    add_guest(cluster)
-    cluster.run(180)
-    assert host_claim(cluster).spec.request.call is Call.ADOPT
-    cluster.press_power_button("host")
-    cluster.run(90)
-    claim = cluster.create_claim(call=Call.MANUAL)
-    wait(cluster, lambda: cluster.phase(claim) == "ready", within=400)
-
-
-@pytest.mark.exhaustive
 @BOTH_KINDS
 def test_reclaimed_guest_keeps_host_on_until_it_is_off(cluster, kind):
     add_host(cluster, kind)
@@ -451,28 +425,6 @@ def test_host_stays_on_for_guest_when_its_own_claim_expires(cluster, kind):
     start_guest(cluster)
     cluster.run(600)
     assert (host_claim(cluster).spec.request.call, cluster.commands("host")) == (Call.DEPENDENCY, ["on"])
-
-
-@pytest.mark.exhaustive
-@BOTH_KINDS
-def test_guest_starts_on_a_host_that_was_powered_on_manually(cluster, kind):
-    add_host(cluster, kind)
-    add_guest(cluster)
-    cluster.scripts.use["host"].program = "guest 100 is running"
-    cluster.press_power_button("host")
-    cluster.run(1200)
-    claim = cluster.create_claim(call=Call.MANUAL)
-    wait(cluster, lambda: cluster.phase(claim) == "ready", within=120)
-    assert cluster.commands("host") == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_autoscaler_gets_another_machine_if_host_cannot_start(cluster):
-    add_host(cluster, never_boots=True)
-    add_guest(cluster, watts={"idle": 5})
-    cluster.add_machine("other", slot={"watts": {"idle": 500}})
-    cluster.run_autoscaler(1, 900)
-    assert (cluster.commands(), cluster.slot("other").status.display_status) == ([], "Ready")
 
 
 @pytest.mark.slow

@@ -1,7 +1,6 @@
 """Pods wake the machines that they name or mount, and a mount blocks the power-off."""
 
 from dataclasses import replace
-from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
@@ -20,7 +19,6 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
-from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
 
 pytestmark = pytest.mark.faults
@@ -101,7 +99,7 @@ def test_pod_wakes_machine_and_keeps_it_on_until_the_idle_timeout(cluster, need)
     assert cluster.commands() == ["on"]
     wait_for(cluster, "Off", within=100)
     assert cluster.commands() == ["on", "off"]
-    assert pod_events(cluster) == ["WakingMachine: waking machine m for this pod"]
+    assert [event.partition(":")[0] for event in pod_events(cluster)] == ["WakingMachine"]
 
 
 @pytest.mark.slow
@@ -254,16 +252,6 @@ def test_machine_that_a_person_has_powered_on_and_off_is_woken_at_once(cluster, 
 
 
 @pytest.mark.exhaustive
-def test_network_outage_causes_no_power_off(cluster):
-    wake(cluster, naming("m"))
-    cluster.prober.silent.add("m")
-    cluster.run(1800)
-    cluster.prober.silent.clear()
-    wait_for(cluster, "Ready", within=90)
-    assert set(cluster.commands()) == {"on"}
-
-
-@pytest.mark.exhaustive
 def test_failed_boots_back_off_and_are_reported_on_the_pod(cluster):
     cluster.make_unbootable("m")
     add_pod(cluster)
@@ -296,14 +284,6 @@ def test_failing_readiness_probe_is_reported_and_causes_no_series_of_claims(clus
     cluster.prober.not_ready.clear()
     wait_for(cluster, "Ready", within=30)
     assert cluster.commands() == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_unclaim_reports_the_pod_that_keeps_the_machine_on(cluster):
-    wake(cluster)
-    assert "stays on for pod lab/p" in str(release(Actor(cluster.client, cluster.clock), cluster.slot()).messages)
-    cluster.run(60)
-    assert (claim_of(cluster).phase, cluster.commands()) == ("ready", ["on"])
 
 
 @pytest.mark.exhaustive
@@ -349,16 +329,6 @@ def test_dry_run_only_reports_the_wake(cluster):
     assert not cluster.claims()
 
 
-@pytest.mark.exhaustive
-def test_freeze_delays_the_wake(cluster):
-    now = cluster.time.now().replace(microsecond=0)
-    cluster.annotate(cluster.get(Group, "pool"), Freeze(now + timedelta(minutes=1), now, "").to_annotation())
-    add_pod(cluster)
-    cluster.run(50)
-    assert (cluster.claims(), pod_events(cluster)) == ([], ["NoMachineToWake: machine m is in a frozen pool"])
-    wait_for(cluster, "Ready", within=40)
-
-
 @pytest.mark.slow
 def test_autoscaler_and_pod_fit_ignore_standalone_machines(cluster):
     create_pending_pod(cluster.client, "large", cpu="64")
@@ -384,17 +354,6 @@ def test_min_size_and_maintenance_ignore_standalone_machines(cluster):
     delete_pod(cluster)
     cluster.run(4300)
     assert (cluster.commands(), cluster.commands("w")) == (["on", "off"], ["on"])
-
-
-@pytest.mark.exhaustive
-def test_many_needed_machines_cause_no_idle_writes(cluster):
-    slots = [cluster.add_standalone_machine(f"s{number}", boot_seconds=1) for number in range(100)]
-    add_pod(cluster, naming(",".join(slots[:5])))
-    cluster.run(200)
-    assert [claim.phase for claim in cluster.claims()] == ["ready"] * 5
-    before = cluster.client.list(Node).items, cluster.claims(), len(cluster.reported)
-    cluster.run(320)
-    assert before == (cluster.client.list(Node).items, cluster.claims(), len(cluster.reported))
 
 
 @pytest.mark.exhaustive

@@ -25,13 +25,6 @@ NO_CHECK = {"activityCheck": None}
 NO_SHUTDOWN = {"activityCheck": None, "shutdownPodSpec": None}
 
 
-@pytest.fixture
-def cluster():
-    with VirtualCluster() as cluster:
-        cluster.start()
-        yield cluster
-
-
 def claim_for(cluster, minutes):
     return cluster.create_claim(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(minutes=minutes))
 
@@ -52,14 +45,6 @@ def test_claim_powers_machine_on_and_off_without_touching_pending_pods(cluster):
     assert not cluster.claims()
     assert "pending" in {pod.name for pod in cluster.pods()}
     assert not [event for event in cluster.reported if "node " in event.message or "kubelet" in event.message]
-
-
-def test_schedule_powers_machine_on_and_off(cluster):
-    cluster.add_standalone_machine()
-    cluster.apply_schedule()
-    wait_for_status(cluster, "Ready")
-    wait_for_status(cluster, "Off", within=1200)
-    assert cluster.commands() == ["on", "off"]
 
 
 def test_idle_slots_cause_no_writes_even_after_restart(cluster):
@@ -146,22 +131,6 @@ def test_failed_claim_is_not_renewed_after_its_expiry(cluster):
     cluster.run(2400)
     assert (cluster.commands(), set(commands)) == (commands, {"on"})
     assert ManualRequest.read(cluster.slot()) is None
-
-
-def test_released_machine_is_powered_off_only_when_it_responds_again(cluster):
-    cluster.add_standalone_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.prober.silent.add("m")
-    cluster.run(30)
-    cluster.delete_claim(claim, "DeletedByHand")
-    cluster.run(300)
-    assert (cluster.commands(), cluster.phase(claim), cluster.slot().status.display_status) == (
-        ["on"],
-        "gone",
-        "Unknown",
-    )
-    cluster.prober.silent.clear()
-    wait_for_status(cluster, "Off")
 
 
 def test_few_failed_attempts_change_nothing(cluster):

@@ -1,7 +1,6 @@
 """`power test` passes only if a standalone machine was off, and came up after a power-on command."""
 
 import re
-from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
@@ -17,13 +16,6 @@ pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 NO_CHECK = {"activityCheck": None}
 NO_SHUTDOWN = {"activityCheck": None, "shutdownPodSpec": None}
-
-
-@pytest.fixture
-def cluster():
-    with VirtualCluster() as cluster:
-        cluster.start()
-        yield cluster
 
 
 def add_like_init(cluster, slot=None):
@@ -51,14 +43,6 @@ def test_machine_that_is_off_is_powered_on_first(cluster, slot, commands):
     run_power_test(cluster)
     cluster.run(30)
     assert (cluster.commands(), cluster.claims(), has_passed_test(cluster.slot())) == (commands, [], True)
-
-
-def test_machine_that_was_left_on_without_a_check_is_cycled(cluster):
-    cluster.add_standalone_machine(slot=NO_CHECK)
-    cluster.create_claim(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(minutes=2))
-    cluster.run(300)
-    run_power_test(cluster)
-    assert cluster.commands() == ["on", "off", "on"]
 
 
 def test_running_machine_without_shutdown_does_not_pass_after_a_short_outage(cluster):

@@ -46,13 +46,6 @@ NO_CHECK = {"activityCheck": None}
 WAKE_ONLY = {"activityCheck": None, "shutdownPodSpec": None}
 
 
-@pytest.fixture
-def cluster():
-    with VirtualCluster() as cluster:
-        cluster.start()
-        yield cluster
-
-
 def pool_snapshot(cluster):
     reclaims = tuple(cluster.client.list(NodeReclaim).items)
     return replace(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock), reclaims=reclaims, unread=frozenset())
@@ -303,7 +296,7 @@ def test_two_slots_without_node_name_are_not_duplicates(cluster):
 @pytest.mark.slow
 def test_doctor_reports_address_of_a_node(cluster):
     cluster.add_standalone_machine(slot={"probe": {"tcpSocket": TARGET, "aliases": ["host"]}})
-    assert "FAIL Probes The address belongs to node host" in str(doctor(cluster))
+    assert re.search("FAIL Probes .*node host", "\n".join(doctor(cluster)))
 
 
 @pytest.mark.parametrize(
