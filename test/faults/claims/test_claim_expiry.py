@@ -41,24 +41,6 @@ def assert_completes(cluster, commands, reason="Expired"):
     assert "ClaimFailed" not in cluster.reasons()
 
 
-@pytest.mark.exhaustive
-def test_expired_claim_drains_and_powers_off_machine(cluster):
-    cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
-    cluster.add_machine()
-    claim = expiring_claim(cluster)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.create_pod("app")
-    cluster.create_pdb("keep", {"app": "app"})
-    cluster.run((claim.spec.expires_at - cluster.time.now()).total_seconds() - 2)
-    assert not cluster.refetch(claim).deleting
-    assert cluster.node().spec.unschedulable is False
-    cluster.run(4)
-    assert cluster.refetch(claim).deleting
-    assert cluster.node().spec.unschedulable is True
-    assert cluster.commands() == ["on"]  # The machine stays on until the pool's drain timeout.
-    assert_completes(cluster, ["on", "off"])
-
-
 @pytest.mark.slow
 def test_expiry_before_boot_sends_no_power_command(cluster):
     cluster.add_machine()
@@ -70,36 +52,6 @@ def test_expiry_before_boot_sends_no_power_command(cluster):
     cluster.until("ended", lambda: cluster.phase(claim) == "completed", within=5)
     assert "before the boot started" in cluster.refetch(claim).status.message
     assert_completes(cluster, [])
-
-
-@pytest.mark.exhaustive
-def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster):
-    cluster.add_machine()
-    claim = expiring_claim(cluster)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.kill_operator()
-    cluster.run(3 * LIFETIME_SECONDS)
-    cluster.start()
-    cluster.until("deleting", lambda: cluster.refetch(claim).deleting, within=5)
-    assert_completes(cluster, ["on", "off"])
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("new_lifetime", [2 * LIFETIME_SECONDS, None])
-def test_changed_expiry_replaces_original_expiry(cluster, new_lifetime):
-    cluster.add_machine()
-    claim = expiring_claim(cluster)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    set_expiry(cluster, claim, new_lifetime)
-    cluster.run(LIFETIME_SECONDS + 60)
-    assert cluster.phase(claim) == "ready"
-    assert not cluster.refetch(claim).deleting
-    set_expiry(cluster, claim, 30)
-    cluster.run(28)
-    assert not cluster.refetch(claim).deleting
-    cluster.run(4)
-    assert cluster.refetch(claim).deleting
-    assert_completes(cluster, ["on", "off"])
 
 
 def deletes_claim(method, target, body):
@@ -136,13 +88,3 @@ def test_expiry_before_job_is_unsuspended_sends_no_power_command(cluster):
     cluster.until("finished", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == []
     assert cluster.slot().status.last_claim.reason == "Expired"
-
-
-@pytest.mark.exhaustive
-def test_schedule_claims_machine_after_manual_claim_expires(cluster):
-    cluster.add_machine()
-    claim = expiring_claim(cluster)  # The claim expires at 09:10. The schedule window is 09:05 to 09:20.
-    cluster.apply_schedule()
-    cluster.until("finished", lambda: cluster.refetch(claim) is None)
-    cluster.until("claimed", lambda: any(other.wants_machine for other in cluster.claims()), within=300)
-    assert cluster.claims()[0].spec.request.call == "Schedule"

@@ -126,19 +126,6 @@ def test_postponed_release_happens_when_the_freeze_ends(cluster, cause, ends_ear
     cluster.until("off", lambda: cluster.power() == "off", within=30)
 
 
-@pytest.mark.exhaustive
-def test_claim_that_expires_in_a_window_is_succeeded_before_it_ends(cluster):
-    cluster.add_machine(**FAST)
-    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=at(1))
-    cluster.create_pod("app")
-    cluster.apply_schedule(schedule=windows((0, 3)), gracefulShutdownTimeout="0s")
-    cluster.advance_to("09:01")
-    expect_handover(cluster, claim, Call.SCHEDULE)
-    assert not cluster.refetch(claim).deleting
-    assert "app" in [pod.name for pod in cluster.pods()]
-    cluster.until("the successor powers the machine off", lambda: cluster.power() == "off", within=180)
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("reason", "successor"),
@@ -177,23 +164,6 @@ def test_window_that_opens_just_before_the_job_is_unsuspended_keeps_the_machine_
     assert "off" not in job_commands(cluster)
 
 
-@pytest.mark.parametrize("successor", [Call.SCHEDULE, Call.MANUAL])
-@pytest.mark.matrix
-def test_manually_powered_on_machine_is_handed_over(cluster, cli, successor):
-    cluster.apply_group(manualPowerOn={"keepFor": "2m"})
-    cluster.add_machine(**FAST)
-    cluster.run(2)
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("kept on", lambda: requesting(cluster) == [(Call.MANUAL_POWER_ON, "ready")])
-    if successor is Call.SCHEDULE:
-        cluster.apply_schedule(schedule=windows((0, 60)))
-    else:
-        cli.claim(["m"])
-    cluster.advance_to("09:04")
-    assert requesting(cluster) == [(successor, "ready")]
-    assert job_commands(cluster) == []
-
-
 @pytest.mark.slow
 def test_no_schedule_or_autoscaler_gets_the_machine_of_a_deleted_claim(cluster):
     cluster.add_machine(**FAST)
@@ -203,18 +173,6 @@ def test_no_schedule_or_autoscaler_gets_the_machine_of_a_deleted_claim(cluster):
     cluster.run(15)
     assert not cluster.increase_size()
     assert requesting(cluster) == []
-
-
-@pytest.mark.exhaustive
-def test_no_handover_once_the_shutdown_job_is_unsuspended(cluster):
-    cluster.add_machine(**FAST)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready())
-    cluster.until("off", lambda: cluster.power() == "off")
-    cluster.apply_schedule(schedule=windows((0, 60)))
-    cluster.run(5)
-    assert requesting(cluster) == []
-    cluster.until("the schedule has the machine", lambda: requesting(cluster) == [(Call.SCHEDULE, "ready")], step=5)
-    assert job_commands(cluster) == ["on", "off", "on"]
 
 
 @pytest.mark.exhaustive

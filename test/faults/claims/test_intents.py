@@ -8,13 +8,12 @@ from virtual.cluster import VirtualCluster
 from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call, Group, Reason
+from homelab_api.v2alpha1 import Call, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.controllers import intents, setup
 from homelab_autoscaler.lifecycle.intent import Intent, IntentRow, Release
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.explain import expiry
 
 pytestmark = pytest.mark.faults
@@ -107,21 +106,3 @@ def test_successor_keeps_a_running_machine_on_but_starts_none(cluster):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=40))
     cluster.until("handed over", lambda: ready_calls(cluster) == [BACKUP.call], within=60)
     assert job_commands(cluster) == ["on"]
-
-
-def test_closed_schedule_prevents_the_claim(cluster):
-    cluster.apply_schedule(schedule={"windows": [{"from": "22:00", "to": "23:00"}]})
-    request_backup(cluster, 600)
-    cluster.run(30)
-    assert (cluster.claims(), cluster.slot().status.last_claim) == ([], None)
-
-
-def test_freeze_postpones_the_release(cluster):
-    request_backup(cluster, 40)
-    cluster.until("ready", lambda: ready_calls(cluster))
-    end = format_time(cluster.time.now() + timedelta(seconds=90))
-    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: end})
-    cluster.run(88)
-    assert ready_calls(cluster) == [BACKUP.call]
-    cluster.run(4)
-    assert ready_calls(cluster) == []

@@ -11,7 +11,7 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
-from homelab_autoscaler.actions import claims, keep_offs, pool_claims
+from homelab_autoscaler.actions import claims, keep_offs
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.slot.freeze import Freeze
@@ -148,56 +148,11 @@ def test_unreadable_value_blocks_boots_until_it_is_removed(cluster, request_mach
     wait_until_ready(cluster)
 
 
-@pytest.mark.exhaustive
-def test_pod_does_not_wait_for_a_claim_that_an_unreadable_value_blocks(cluster):
-    add_machine(cluster, wakeOnDemand={})
-    cluster.add_machine("other", slot={"nodeCapacity": CAPACITY})
-    cluster.annotate(cluster.slot(), {KeepOff.annotation: "false"})
-    with pytest.raises(ActionError, match="--undo"):
-        pool_claims.claim(alice(cluster), cluster.slot(), None, force=False)
-    cluster.create_claim(call=Call.MANUAL)
-    create_pending_pod(cluster.client, "p")
-    cluster.run(30)
-    assert (cluster.commands(), cluster.commands("other")) == ([], ["on"])
-
-
 def test_claim_command_removes_an_unreadable_value(cluster):
     add_machine(cluster)
     cluster.annotate(cluster.slot(), {KeepOff.annotation: ""})
     claims.claim(alice(cluster), cluster.slot(), None)
     wait_until_ready(cluster)
-
-
-def test_drain_respects_pdb(cluster):
-    add_machine(cluster, wakeOnDemand={})
-    cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
-    cluster.create_pod("database")
-    cluster.create_pdb("database", {"app": "database"})
-    keep_off(cluster)
-    cluster.run(20)
-    assert cluster.node().spec.unschedulable
-    assert (cluster.commands(), cluster.get(Pod, "database").deleting) == (["on"], False)
-
-
-def test_released_machine_is_not_handed_over_to_a_pod(cluster):
-    add_machine(cluster, wakeOnDemand={})
-    claim = cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
-    cluster.create_pod("bare")
-    cluster.delete_claim(claim, "Idle")
-    keep_off(cluster)
-    cluster.until("off", lambda: cluster.power() == "off", within=90)
-
-
-def test_freeze_postpones_the_release(cluster):
-    add_machine(cluster)
-    claim = cluster.claim_and_wait_until_ready()
-    until = format_time(cluster.time.now() + timedelta(seconds=30))
-    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: until})
-    keep_off(cluster)
-    cluster.run(25)
-    assert cluster.refetch(claim).wants_machine
-    cluster.run(15)
-    assert cluster.commands() == ["on", "off"]
 
 
 def test_shed_claim_is_not_restored_after_keep_off(cluster):

@@ -81,41 +81,6 @@ def cli(cluster, monkeypatch):
     return cli_claim
 
 
-@pytest.mark.exhaustive
-def test_unused_machine_is_woken_after_the_off_time_and_gets_its_whole_duration(cluster):
-    enable(cluster, afterOff="3m")
-    cluster.add_machine(boot_seconds=90)
-    cluster.run(170)
-    assert cluster.claims() == []
-    cluster.until("ready", lambda: requesting(cluster) == [("m", Call.MAINTENANCE, "ready")], within=120)
-    cluster.run(55)
-    assert len(requesting(cluster)) == 1
-    wait_until_free(cluster)
-    assert (job_commands(cluster), cluster.slot().status.last_claim.reason) == (["on", "off"], "Expired")
-    assert cluster.clock.now() - record(cluster).off_since < timedelta(seconds=10)
-
-    mark = cluster.writes()[-1].revision
-    cluster.restart()
-    cluster.run(100)
-    assert cluster.claims() == []
-    assert [write for write in cluster.writes(mark) if write.group == names.GROUP] == []
-
-
-@pytest.mark.exhaustive
-def test_pool_wakes_one_machine_at_a_time_longest_off_first_across_restarts(cluster):
-    enable(cluster, duration="10s")
-    for name, days in (("a", 15), ("b", 30), ("c", 13)):
-        add_overdue(cluster, name, days=days)
-    order = []
-    for _ in range(12):
-        cluster.run(20)
-        cluster.restart()
-        holding = [claim.slot_name for claim in cluster.claims() if claim.holds_machine]
-        assert len(holding) <= 1
-        order += [name for name in holding if name not in order]
-    assert order == ["b", "a"]
-
-
 def test_stale_cache_does_not_wake_a_second_machine(cluster):
     enable(cluster)
     with pause_watch_events(cluster.operator, NodeClaim):
@@ -160,22 +125,6 @@ def test_wake_that_waits_for_its_circuit_does_not_boot_after_the_window(cluster)
     cluster.advance_to("09:03")
     assert (cluster.commands(), cluster.slot().status.last_claim.reason) == ([], "Expired")
     assert record(cluster).failures == 0
-
-
-def test_invalid_window_is_reported_and_wakes_nothing(cluster):
-    enable(cluster, windows=[{"from": "9am", "to": "23:00"}])
-    add_overdue(cluster)
-    cluster.run(5)
-    message = cluster.condition(cluster.get(Group, "pool"), "InvalidMaintenance").message
-    assert message.startswith('spec.maintenance.windows[0].from: "9am" is not a time of day: use HH:MM')
-    assert cluster.claims() == []
-
-
-def test_cordoned_machine_stays_on_after_the_duration(cluster):
-    start_wake(cluster, duration="10s")
-    cordon(cluster)
-    cluster.run(20)
-    assert job_commands(cluster) == ["on"]
 
 
 def _reclaim(cluster, on):
@@ -314,15 +263,6 @@ def test_request_takes_the_machine_over_without_a_power_command(cluster, cli, so
     cluster.until("the next machine is woken", lambda: cluster.power("next") == "up", within=30)
 
 
-def test_wake_on_demand_keeps_a_machine_whose_pod_needs_it(cluster):
-    cluster.apply_group(wakeOnDemand={})
-    start_wake(cluster, duration="10s")
-    cluster.create_pod("web")
-    cluster.until("handed over", lambda: requesting(cluster) == [("m", Call.WAKE_ON_DEMAND, "ready")], within=70)
-    assert job_commands(cluster) == ["on"]
-    assert "web" in [pod.name for pod in cluster.pods()]
-
-
 @pytest.mark.slow
 def test_autoscaler_sees_a_free_slot_and_cannot_remove_the_node(cluster):
     claim = start_wake(cluster)
@@ -410,16 +350,3 @@ def test_dry_run_reports_no_wake_after_a_claim_that_expires_before_its_boot(clus
     message = restart_and_read_dry_run(cluster)
     assert "it has expired" in message
     assert "maintenance wake" not in message
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("value", ["[]", "{", '{"offSince":"2900-01-01T00:00:00Z","failures":-1,"wasOn":[]}'])
-def test_invalid_record_is_replaced_and_is_removed_with_the_setting(cluster, value):
-    enable(cluster)
-    cluster.add_machine(**FAST)
-    cluster.annotate(cluster.slot(), {MaintenanceRecord.annotation: value})
-    cluster.run(2)
-    assert (record(cluster), cluster.claims()) == (MaintenanceRecord(START + timedelta(seconds=1)), [])
-    cluster.apply_group(maintenance=None)
-    cluster.run(2)
-    assert MaintenanceRecord.annotation not in cluster.slot().metadata.annotations

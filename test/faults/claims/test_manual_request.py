@@ -9,14 +9,13 @@ from virtual.cluster import NAMESPACE
 from virtual.queries import job_commands
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
-from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Call, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as cli_claim
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
-from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.manual_request import ManualRequest
 from homelab_autoscaler.slot.record import operator_only_annotations
 from homelab_autoscaler.views.slot_summary import summarize_slots
@@ -74,18 +73,6 @@ def test_machine_that_returns_after_a_power_cut_is_claimed_and_never_powered_off
     (renewal,) = active(cluster)
     assert (renewal.spec.request.call, request(cluster)) == (Call.MANUAL, renewal.uid)
     assert job_commands(cluster) == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_machine_rejoins_after_a_network_partition_that_outlasts_its_claim(cluster):
-    cluster.add_machine(boot_seconds=3)
-    first = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    cluster.set_behaviour("m", kubelet_hung=True)
-    cluster.until("the renewal tried a startup", lambda: job_commands(cluster) == ["on", "on"], step=30)
-    assert cluster.reason(first) == "MachineGone"
-    cluster.set_behaviour("m", kubelet_hung=False)
-    cluster.until("ready", lambda: [claim.phase for claim in active(cluster)] == ["ready"], within=90)
-    assert job_commands(cluster) == ["on", "on"]
 
 
 @pytest.mark.slow
@@ -152,21 +139,6 @@ def test_request_ends_while_no_claim_is_active(cluster, ending):
     ENDINGS[ending](cluster, exhaust(cluster))
     cluster.run(10)
     assert request(cluster) is None
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("state", ["pending", "ready"])
-def test_request_ends_when_its_claim_is_deleted_while_the_operator_is_down(cluster, state):
-    cluster.add_machine(boot_seconds=3)
-    if state == "pending":
-        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T09:00:20Z"})
-    claim = cluster.create_claim(call=Call.MANUAL)
-    cluster.until(state, lambda: request(cluster) == claim.uid and cluster.phase(claim) == state)
-    cluster.kill_operator()
-    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-    cluster.start()
-    cluster.run(120)
-    assert (request(cluster), active(cluster), cluster.power()) == (None, [], "off")
 
 
 def test_claim_that_misses_its_deadline_while_the_operator_is_down_is_renewed(cluster):

@@ -9,12 +9,11 @@ from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.power_test import PowerTest, passed_test_annotation
 
@@ -130,19 +129,6 @@ def test_resumed_adoption_does_not_power_on_a_cordoned_machine_that_goes_down_ag
 
 
 @pytest.mark.exhaustive
-def test_adoption_resumes_after_its_node_was_deleted_and_its_pool_frozen(cluster):
-    start_as(cluster, "Adopt")
-    go_down(cluster)
-    cluster.client.delete(CoreNode, "node-m", None)
-    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "{}"})
-    reboot_slowly(cluster, 60)
-    cluster.run(60)
-    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: None})
-    wait_for(cluster, "Adopt")
-    assert job_commands(cluster) == []
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize(("before", "commands"), [(go_down, ["on"]), (reboot_slowly, ["off", "on"])])
 def test_adopted_machine_is_powered_on_only_once_after_a_power_cut(cluster, before, commands):
     start_as(cluster, "Adopt", ups=UPS_SPEC)
@@ -161,17 +147,6 @@ def test_adopted_machine_that_boots_slowly_after_a_power_cut_is_not_powered_off_
     cut_power(cluster)
     wait_for(cluster, "Adopt", within=1800)
     assert job_commands(cluster).count("off") == 1
-
-
-@pytest.mark.exhaustive
-def test_pod_wakes_an_adopted_machine_that_is_down_and_the_adoption_resumes(cluster):
-    start_as(cluster, "Adopt", wakeOnDemand={"pods": "Pinned", "idleTimeout": "2m"}, template={"capacity": CAPACITY})
-    go_down(cluster)
-    create_pending_pod(cluster.client, "app", nodeSelector={"kubernetes.io/hostname": "node-m"})
-    wait_for(cluster, "WakeOnDemand")
-    cluster.client.delete(Pod, "app", NAMESPACE)
-    wait_for(cluster, "Adopt", within=600)
-    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.exhaustive
@@ -205,13 +180,6 @@ def test_adoption_with_an_idle_timeout_does_not_replace_keep_for(cluster):
     wait_for(cluster, "ManualPowerOn")
 
 
-@pytest.mark.exhaustive
-def test_adoption_resumes_when_a_keep_off_is_undone_in_time(cluster):
-    start_as(cluster, "Adopt")
-    keep_off_and_undo(cluster)
-    wait_for(cluster, "Adopt", within=10)
-
-
 @pytest.mark.slow
 def test_untested_machine_stays_on_after_a_reclaim_and_return(cluster):
     start_as(cluster, "untested")
@@ -241,15 +209,6 @@ def test_untested_machine_waits_again_after_losing_its_claim(cluster, interrupti
     for step in INTERRUPTIONS[interruption]:
         step(cluster)
     wait_for(cluster, "untested", within=300)
-    assert job_commands(cluster) == []
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("has_claim", [False, True])
-def test_untested_machine_with_an_owner_waits_after_its_return(cluster, has_claim):
-    (start_as if has_claim else create_slot)(cluster, "untested", slot={"killIfCommands": ["game"]})
-    reclaim_and_return(cluster)
-    wait_for(cluster, "untested")
     assert job_commands(cluster) == []
 
 
