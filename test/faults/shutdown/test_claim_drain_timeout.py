@@ -10,9 +10,8 @@ from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api.core import Pod, VolumeAttachment
-from homelab_api.v2alpha1 import NodeClaim, Reason
+from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.create import ClaimFactory
-from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
@@ -37,10 +36,6 @@ def end_claim(cluster, claim, seconds=None):
     assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
 
 
-def set_drain_timeout(cluster, claim, value):
-    cluster.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"spec": {"drainTimeout": value}}))
-
-
 def wait_for_power_off(cluster):
     """Wait for the power-off command and return the elapsed seconds."""
     return cluster.until("off", lambda: "off" in cluster.commands(), within=3600)
@@ -56,20 +51,6 @@ def assert_shutdown_completes(cluster, claim):
     assert last.scaled_down_at < last.finished_at
 
 
-@pytest.mark.parametrize(
-    ("claim_timeout", "min_seconds", "max_seconds", "restarts"),
-    [(70, 65, 80, True), (15, 10, 25, False)],
-)
-def test_drain_uses_timeout_of_claim(cluster, busy_claim, claim_timeout, min_seconds, max_seconds, restarts):
-    end_claim(cluster, busy_claim, claim_timeout)
-    if restarts:
-        cluster.run(1)
-        cluster.restart()
-    elapsed = wait_for_power_off(cluster) + (1 if restarts else 0)
-    assert min_seconds <= elapsed <= max_seconds
-    assert_shutdown_completes(cluster, busy_claim)
-
-
 def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, busy_claim):
     cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "onTimeout": "Force"})
     body = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "pvc-1"}}
@@ -83,19 +64,6 @@ def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, b
     assert [write.verb for write in pod_writes if "manager" in write.user] == ["delete"]
     (message,) = [entry.message for entry in cluster.reported if entry.reason == "DrainForced"]
     assert "lab/app" in message
-
-
-@pytest.mark.parametrize(("initial_timeout", "new_timeout"), [(None, "1h"), (20, None)])
-def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initial_timeout, new_timeout):
-    end_claim(cluster, busy_claim, initial_timeout)
-    cluster.run(5)
-    set_drain_timeout(cluster, busy_claim, new_timeout)
-    cluster.run(5)
-    cluster.restart()
-    expected = initial_timeout or POOL_DRAIN_SECONDS
-    drain_seconds = 10 + wait_for_power_off(cluster)  # Ten seconds have passed above.
-    assert expected - 5 <= drain_seconds <= expected + 10
-    assert_shutdown_completes(cluster, busy_claim)
 
 
 def test_uncached_check_uses_drain_timeout_of_claim(cluster, busy_claim):

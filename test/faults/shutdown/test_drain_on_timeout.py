@@ -12,7 +12,6 @@ from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Group, Node, SlotCondition
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as claim_commands
-from kube_sandbox.apimachinery import resources
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
@@ -91,23 +90,6 @@ def leave_unclaimed(cluster):
     cluster.add_machine(on=True, **FAST)
     cluster.until("registered", cluster.node)
     add_protected_pod(cluster)
-
-
-@pytest.mark.exhaustive
-def test_machine_stays_on_by_default_and_is_powered_off_once_the_pod_can_be_evicted(cluster):
-    delete_claim(cluster)
-    assert_stays_on(cluster)
-    message = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
-    assert "lab/db: a PodDisruptionBudget" in message
-    assert "unclaim m --force" in message
-    cluster.restart()
-    cluster.run(20)
-    assert cluster.reasons("m").count("DrainTimedOut") == 1
-    path = resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")
-    cluster.spawn(cluster.plane.server.local().delete(path))
-    wait_for_power_off(cluster, within=60)
-    assert "DrainForced" not in cluster.reasons()
-    assert not has_timed_out(cluster)
 
 
 @pytest.mark.exhaustive

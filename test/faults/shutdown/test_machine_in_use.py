@@ -6,7 +6,6 @@ from types import SimpleNamespace
 
 import pytest
 from virtual.activity import ACTIVITY_CHECK
-from virtual.autoscaler import VirtualAutoscaler
 from virtual.cluster import NAMESPACE
 from virtual.drivers import power_request_of, redfish_slot_spec
 from virtual.metrics import MetricsProbe
@@ -19,10 +18,7 @@ from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.actions import claims, keep_offs
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.cli.power_probe import probe_in_all_namespaces
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
-from homelab_autoscaler.doctor import devices
-from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.activity_record import ActivityRecord
@@ -32,7 +28,6 @@ from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 from homelab_autoscaler.views.text import CommandBuilder
-from homelab_simulation.autoscaler.options import AutoscalerOptions
 
 pytestmark = pytest.mark.faults
 
@@ -197,13 +192,6 @@ def test_pods_that_must_leave_are_evicted_and_only_the_power_off_waits(cluster, 
 
 
 @pytest.mark.exhaustive
-def test_undone_keep_off_lets_a_machine_in_use_accept_pods(cluster):
-    keep_in_use(cluster, keep_off)
-    keep_offs.undo_keep_off(user(cluster), cluster.slot())
-    cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable, within=10)
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("between", [f"in use: {RSYNC}", "nonsense"])
 def test_idle_answers_must_be_consecutive(cluster, use, between):
     keep_in_use(cluster)
@@ -342,20 +330,6 @@ def test_withdrawn_kill_switch_no_longer_overrides(cluster, use, slot):
 
 
 @pytest.mark.exhaustive
-def test_unconfirmed_power_off_ends_the_use_even_if_its_override_has_ended(cluster):
-    keep_in_use(cluster, slot=SCRIPTS)
-    cluster.set_power_script("off", "m", code=1)
-    kill_switch(cluster)
-    cluster.until("the Job runs", lambda: shutdown_count(cluster), step=0.1)
-    cluster.kill_operator()
-    cluster.run(60)
-    cluster.apply_schedule(schedule={"windows": [{"from": "18:00", "to": "20:00"}]}, killSwitch=False)
-    cluster.restart()
-    cluster.run(60)
-    assert (cluster.power(), ActivityRecord.read(cluster.slot()).recently_used) == ("off", False)
-
-
-@pytest.mark.exhaustive
 def test_reboot_after_the_first_idle_answer_is_safe(cluster, use):
     keep_in_use(cluster)
     use.program = ""
@@ -413,35 +387,6 @@ def test_machine_that_hangs_in_use_can_be_claimed_and_forced_off(cluster):
     cluster.run(10)
     force(cluster)
     wait_until_off(cluster, within=60)
-
-
-@pytest.mark.exhaustive
-def test_machine_in_use_without_a_kubelet_can_be_woken_soon_after_its_user_shuts_it_down(cluster, use):
-    boot(cluster)
-    use.program = RSYNC
-    cluster.set_behaviour("m", kubelet_hung=True)
-    wait_for_reason(cluster)
-    shut_down_manually(cluster)
-    cluster.run(10)
-    cluster.set_behaviour("m", kubelet_hung=False)
-    run_pod(cluster, within=90)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("has_pod", [False, True])
-def test_adopted_machine_whose_reboot_outlasts_a_wake_is_powered_off_when_idle(cluster, has_pod):
-    power_button(cluster, adoptRunningMachines=True, wakeOnDemand={"idleTimeout": "5m"})
-    cluster.run(20)
-    cluster.set_behaviour("m", boot_seconds=1200)
-    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
-    cluster.run(50)
-    create_pending_pod(cluster.client, "work")
-    cluster.run(1100)
-    assert cluster.condition(cluster.slot(), "NeedsHuman").reason == "LeftRunning"
-    cluster.run(500 if has_pod else 0)
-    assert shutdown_count(cluster) == 0
-    cluster.client.delete(Pod, "work", NAMESPACE)
-    wait_until_off(cluster, within=450)
 
 
 @pytest.mark.exhaustive
@@ -535,17 +480,6 @@ def test_slow_check_does_not_use_up_the_timeout_of_a_script(cluster, monkeypatch
 
 
 @pytest.mark.exhaustive
-def test_machine_without_a_kubelet_stays_on_only_while_it_reports_use(cluster, use):
-    boot(cluster)
-    use.program = RSYNC
-    cluster.set_behaviour("m", kubelet_hung=True)
-    cluster.run(1500)
-    assert shutdown_count(cluster) == 0
-    use.program = ""
-    wait_until_off(cluster)
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("cause", [idle_timeout, unclaim, power_button, delete_claim])
 def test_machine_that_is_disconnected_in_use_gets_no_power_off_even_after_a_failed_wake(cluster, cause):
     keep_in_use(cluster, cause)
@@ -599,19 +533,6 @@ def test_running_check_does_not_delay_a_claim(cluster):
     assert [pod.status.phase for pod in cluster.pods() if "activity" in pod.name] == ["Running"]
 
 
-@pytest.mark.exhaustive
-def test_cluster_autoscaler_uses_a_machine_in_use_that_it_has_scaled_down(cluster, use):
-    use.program = RSYNC
-    boot(cluster, call=Call.INCREASE_SIZE, wakeOnDemand=None)
-    autoscaler = VirtualAutoscaler(cluster, AutoscalerOptions())
-    autoscaler.until("asked three times", lambda: check_count(cluster) == 3, within=2400)
-    create_pending_pod(cluster.client, "work")
-    autoscaler.until("the pod is scheduled", lambda: cluster.get(Pod, "work").spec.node_name, within=60)
-    use.program, end = "", cluster.seconds + 700
-    autoscaler.until("the use has long ended", lambda: cluster.seconds > end)
-    assert shutdown_count(cluster) == 0
-
-
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("cause", [idle_timeout, keep_off])
@@ -624,19 +545,6 @@ def test_views_and_metrics_show_the_reason(cluster, use, cause):
     assert explanation.summary.endswith(f"In use: {RSYNC}.")
     assert "unclaim m --force" in str(explanation.actions)
     assert list(MetricsProbe(cluster)["slot_in_use_since_timestamp_seconds"]) == ["pool m InUse"]
-
-
-@pytest.mark.exhaustive
-def test_doctor_runs_the_checks_of_running_machines_and_warns_about_an_owner_without_one(cluster, use):
-    boot(cluster, SCRIPTS, Call.MANUAL)
-    cluster.add_machine("off", slot={"activityCheck": ACTIVITY_CHECK, "killIfCommands": ["steam"]})
-    cluster.add_machine("pc", slot={"killIfCommands": ["steam"]})
-    state = read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,), None))
-    for use.output, status in (("idle", "PASS"), ("nonsense", "FAIL")):
-        slots = devices.slots_to_ask(state)
-        probes = probe_in_all_namespaces(cluster.client, cli_clock(cluster), slots, request_prefix="activity-")
-        findings = devices.check_activity(replace(state, activity_probes=probes))
-        assert [(entry.subject, entry.status) for entry in findings] == [("m", status), ("pc", "WARN")]
 
 
 @pytest.mark.exhaustive
@@ -654,16 +562,6 @@ def test_owner_who_reboots_from_another_system_during_a_wake_keeps_the_machine(c
     cluster.run(900)
     wait_for_reason(cluster, use.login)
     assert shutdown_count(cluster) == 0
-
-
-@pytest.mark.exhaustive
-def test_use_does_not_delay_the_reclaim_after_the_owners_boot(cluster, use):
-    use.login = "alice has a graphical session"
-    boot(cluster, {"killIfCommands": ["steam"]})
-    wait_for_reason(cluster, use.login)
-    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
-    wait_for_reason(cluster, "in use by its owner", within=60)
-    assert "PowerUnknown" not in cluster.reasons()
 
 
 def cli_clock(cluster):

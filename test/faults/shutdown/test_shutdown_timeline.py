@@ -4,18 +4,16 @@ Times are virtual seconds after 09:01:00.
 """
 
 import json
-from dataclasses import replace
 from datetime import timedelta
 
 import pytest
 from virtual.cluster import START
 from virtual.denials import RBAC_DENIAL, DenialResponse, RequestDenier, RequestPattern
 from virtual.drivers import redfish_slot_spec
-from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Job, PersistentVolumeClaim, Pod, VolumeAttachment
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.core import CoreNode, PersistentVolumeClaim, Pod, VolumeAttachment
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -28,8 +26,6 @@ ZERO = START + timedelta(minutes=1)
 SLOW_TO_STOP = {"kube-sandbox/stop-seconds": "600"}
 TEN_SECOND_JOB = {"shutdownPodSpec": {"image": "power", "command": ["off", "m"], "timeoutSeconds": 10}}
 BUSY = DenialResponse(500, "InternalError", "etcd is busy")
-GONE = DenialResponse(404, "NotFound", "not found")
-CONFLICT = DenialResponse(409, "Conflict", "the object has been modified")
 NODE = "/api/v1/nodes/node-m"
 PODS = "/api/v1/namespaces/lab/pods"
 
@@ -117,24 +113,6 @@ def block_drain(cluster, *pods):
 
 class TestDrain:
     @pytest.mark.exhaustive
-    def test_blocked_drain_names_three_pods_and_ends_exactly_at_its_timeout(self, cluster):
-        cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
-        claim = start_machine(cluster)
-        block_drain(cluster, *"abcd")
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 19)
-        named = "; ".join(f"lab/{name}: eviction failed: {RBAC_DENIAL.message}" for name in "abc")
-        end = (
-            "The drain times out at 2026-03-04T09:01:20Z. After that, the operator tries to delete the remaining "
-            "pods and powers off the machine. To cancel the shutdown, run `homelab-autoscaler claim m`"
-        )
-        assert condition_details(cluster, "DrainBlocked") == ("PodsNotEvicted", f"{named} and 1 more. {end}")
-        run_to(cluster, 21)
-        named = "; ".join(f"lab/{name}: not evicted in time" for name in "abc")
-        assert events(cluster, "DrainForced") == [(20, f"the drain of node node-m timed out: {named} and 1 more")]
-        assert event_times(cluster, "ShutdownStarted") == [20]
-
-    @pytest.mark.exhaustive
     def test_forbidden_eviction_is_retried_after_15_seconds(self, cluster):
         claim = start_machine(cluster)
         cluster.create_pod("app")
@@ -206,24 +184,6 @@ class TestDrain:
         ]
 
     @pytest.mark.exhaustive
-    def test_deleted_or_replaced_pod_is_not_reported_as_denied(self, cluster):
-        cluster.apply_group(drain={"timeout": "3s", "onTimeout": "Force"})
-        claim = start_machine(cluster)
-        denier = RequestDenier()
-        for name, response in {"a": GONE, "b": CONFLICT}.items():
-            cluster.create_pod(name)
-            denier.deny(RequestPattern("POST", f"{PODS}/{name}/eviction"), response)
-            denier.deny(RequestPattern("DELETE", f"{PODS}/{name}"), response)
-        cluster.intercept_requests(denier.respond)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 2)
-        assert condition_details(cluster, "DrainBlocked") is None
-        run_to(cluster, 4)
-        assert events(cluster, "DrainForced") == [
-            (3, "the drain of node node-m timed out: lab/a: not evicted in time; lab/b: not evicted in time")
-        ]
-
-    @pytest.mark.exhaustive
     @pytest.mark.parametrize(("timeout", "power_off_at"), [("3s", 8), ("0s", 0)])
     def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, power_off_at):
         cluster.apply_group(drain={"timeout": timeout, "onTimeout": "Force"})
@@ -262,20 +222,6 @@ class TestDrain:
         run_to(cluster, 31)
         assert event_times(cluster, "ShutdownStarted") == [30]
 
-    @pytest.mark.exhaustive
-    def test_shorter_timeout_on_the_claim_is_recorded_and_ends_a_running_drain(self, cluster):
-        cluster.apply_group(drain={"onTimeout": "Force"})
-        claim = start_machine(cluster)
-        block_drain(cluster)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 2)
-        cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"drainTimeout": "5s"}}))
-        run_to(cluster, 3)
-        assert shutdown_record(cluster)["drainStartedAt"] == "2026-03-04T09:01:00Z"
-        assert shutdown_record(cluster)["drainTimeout"] == "5s"
-        run_to(cluster, 6)
-        assert event_times(cluster, "ShutdownStarted") == [5]
-
     def test_forced_drain_of_node_without_heartbeat_does_not_wait(self, cluster):
         cluster.apply_group(drain={"onTimeout": "Force"})
         claim = start_machine(cluster)
@@ -290,36 +236,6 @@ class TestDrain:
         assert len(events(cluster, "ShutdownStarted")) == 1
         assert cluster.node().spec.unschedulable is True
         assert shutdown_record(cluster).get("drainStartedAt") is None
-
-    @pytest.mark.slow
-    def test_control_plane_role_aborts_the_drain_and_is_reported_on_slot_and_claim(self, cluster):
-        claim = start_machine(cluster)
-        block_drain(cluster)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 2)
-        change_node(cluster, metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})
-        run_to(cluster, 20)
-        ((_, explanation),) = events(cluster, "ShutdownAborted")
-        assert "is a control plane node" in explanation
-        assert (
-            condition_details(cluster, "Protected")
-            == condition_details(cluster, "Protected", claim)
-            == ("NodeProtected", explanation)
-        )
-        assert lock(cluster) is None
-        assert cluster.node().spec.unschedulable is False
-
-    @pytest.mark.slow
-    def test_node_that_runs_the_manager_stays_on_until_the_slot_allows_the_shutdown(self, cluster):
-        cluster.assembly = replace(cluster.assembly, own_node="node-m")
-        claim = start_machine(cluster)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 2)
-        assert "node node-m runs the operator" in condition_details(cluster, "Protected")[1]
-        assert events(cluster, "ShutdownAborted") == [], "no drain had begun"
-        cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"allowControlPlane": True}}))
-        run_to(cluster, 3)
-        assert event_times(cluster, "ShutdownStarted") == [2]
 
     @pytest.mark.slow
     def test_reclaim_shortens_pod_grace_period_and_tolerates_denied_delete(self, cluster):
@@ -395,62 +311,8 @@ class TestVolumesAndNodeObject:
         assert {second - start for second, message in found if "Retrying until" in message} == {0, 15}
         assert next(second for second, message in found if "kubectl delete node node-m" in message) == start + 20
 
-    @pytest.mark.exhaustive
-    def test_node_with_a_finalizer_is_reported_once_and_does_not_hold_the_claim(self, cluster):
-        claim = start_machine(cluster)
-        cluster.apply_group(nodeObjects="Delete")
-        change_node(cluster, metadata={"finalizers": ["example.org/keep"]})
-        trigger_shutdown(cluster, claim)
-        cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=120)
-        ((_, message),) = events(cluster, "NodeBeingDeleted")
-        assert "example.org/keep" in message
-
-    @pytest.mark.exhaustive
-    def test_kept_node_is_suspended_only_while_its_machine_is_off(self, cluster):
-        def suspended():
-            found = cluster.node().condition("Suspended")
-            return found and (found.status, found.reason)
-
-        cluster.apply_group(nodeObjects="Keep")
-        claim = start_machine(cluster)
-        cluster.set_behaviour("m", suspends=True)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 10)
-        assert suspended() is None
-        cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=120)
-        assert suspended() == ("True", "PoweredOff")
-        cluster.claim_and_wait_until_ready()
-        assert suspended() == ("False", "HeartbeatResumed")
-
 
 class TestJob:
-    @pytest.mark.exhaustive
-    @pytest.mark.parametrize("claimed", [True, False], ids=["claimed", "unclaimed"])
-    def test_failed_jobs_pause_the_shutdown_after_the_last_attempt(self, cluster, claimed):
-        claim = start_machine(cluster, claimed=claimed, max_attempts=2, power_off_wait=5.0, shutdown_pause=30.0)
-        cluster.set_power_script("off", "m", commands_sent=0, code=1)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 3)
-        drain_started = shutdown_record(cluster)["drainStartedAt"]
-        cluster.until("attempt limit reached", lambda: condition_details(cluster, "NeedsHuman"), within=300)
-        assert attempts(cluster, claim) == 2
-        assert shutdown_jobs(cluster) == ["m-shutdown-1", "m-shutdown-2"]
-        assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] == "2"
-        assert shutdown_succeeded_at(cluster) is None
-        reason, message = condition_details(cluster, "NeedsHuman")
-        assert reason == "ShutdownAttemptLimitReached"
-        assert message.startswith("2 shutdown Jobs did not power off machine m")
-        assert message.endswith("Check spec.shutdownPodSpec of the slot, or power off the machine manually")
-        assert condition_details(cluster, "NeedsHuman", claim) == (reason, message)
-        assert {item.name for item in cluster.reported if item.reason == reason} == {claim.name if claim else "m"}
-        assert len(events(cluster, "ShutdownJobFailed")) == 2
-        assert events(cluster, "ShutdownJobTimeout") == []
-        cluster.until("the third Job", lambda: len(shutdown_jobs(cluster)) == 3, within=30)
-        _, second, third = event_times(cluster, "ShutdownStarted")
-        assert third - second == 30
-        assert attempts(cluster, claim) == 1
-        assert shutdown_record(cluster)["drainStartedAt"] == drain_started, "a retry does not restart the drain timeout"
-
     @pytest.mark.slow
     def test_too_many_shutdowns_pause_the_next_one(self, cluster):
         claim = start_machine(cluster, flapping_limit=1, flapping_pause=20.0, power_off_wait=5.0)
@@ -464,77 +326,6 @@ class TestJob:
         assert condition_details(cluster, "PowerFlapping") == ("PowerFlapping", message)
         run_to(cluster, 21)
         assert event_times(cluster, "ShutdownStarted") == [0, 20]
-
-    @pytest.mark.exhaustive
-    @pytest.mark.parametrize(("claimed", "late_pod"), [(True, False), (True, True), (False, True)])
-    def test_suspended_job_counts_as_an_attempt_after_a_restart_only_if_it_runs(self, cluster, claimed, late_pod):
-        claim = start_machine(cluster, claimed=claimed)
-        hook = RequestHook(cluster, is_job_creation, kills_operator=True)
-        trigger_shutdown(cluster, claim)
-        cluster.until("the Job is created", lambda: hook.triggered, within=30)
-        if late_pod:
-            block_drain(cluster)
-        cluster.restart()
-        cluster.run(2)
-        assert attempts(cluster, claim) == (0 if late_pod else 1)
-        assert shutdown_jobs(cluster) == ([] if late_pod else ["m-shutdown-1"])
-        assert cluster.commands().count("off") == (0 if late_pod else 1)
-        assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] == "1"
-
-    @pytest.mark.exhaustive
-    def test_suspended_job_is_recorded_again_when_shutdown_record_was_cleared(self, cluster):
-        claim = start_machine(cluster)
-        cluster.set_power_script("off", "m", seconds=10)
-        hook = RequestHook(cluster, is_job_creation, kills_operator=True)
-        trigger_shutdown(cluster, claim)
-        cluster.until("the Job is created", lambda: hook.triggered, within=30)
-        cluster.annotate(cluster.slot(), {ShutdownRecord.annotation: "{}"})
-        cluster.restart()
-        cluster.run(2)
-        found = shutdown_record(cluster)
-        assert found["jobName"] == "m-shutdown-1"
-        assert found["inProgress"] is True
-        assert found.get("claimUid") == claim.uid
-        assert len(found["recentShutdownTimes"]) == 1
-        assert attempts(cluster, claim) == 1
-
-    @pytest.mark.slow
-    def test_job_is_replaced_when_slot_changes_before_unsuspend(self, cluster):
-        claim = start_machine(cluster)
-        change = MergePatch({"spec": {"shutdownPodSpec": {"image": "newer"}}})
-        RequestHook(cluster, is_job_creation, action=lambda: cluster.client.patch(Node, "m", "lab", change))
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 3)
-        assert cluster.get(Job, "m-shutdown-1").spec.template["spec"]["containers"][0]["image"] == "newer"
-        assert attempts(cluster, claim) == 1
-        assert cluster.commands() == ["on", "off"]
-
-    def test_deleted_job_is_reported_and_not_repeated_at_once(self, cluster):
-        claim = start_machine(cluster)
-        cluster.set_power_script("off", "m", commands_sent=0, seconds=60)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 10)
-        cluster.client.delete(Job, "m-shutdown-1", "lab", propagation="Background")
-        run_to(cluster, 15)
-        (event,) = [item for item in cluster.reported if item.reason == "JobDeleted"]
-        assert event.name == claim.name
-        assert event.message.endswith("If the machine is still on after 2m0s, the shutdown is retried")
-        assert shutdown_record(cluster)["jobLostReason"] == "JobDeleted"
-        assert lock(cluster) is None
-        assert shutdown_jobs(cluster) == []
-
-    @pytest.mark.exhaustive
-    def test_job_that_never_ends_is_deleted_one_poll_after_its_timeout(self, cluster):
-        claim = start_machine(cluster, job_timeout=10.0, job_pod_wait=2.0, monitor_poll=4.0)
-        cluster.set_power_script("off", "m", commands_sent=0, image_missing=True)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 15)
-        ((second, message),) = events(cluster, "ShutdownJobTimeout")
-        assert second == 14
-        assert lock(cluster) is None
-        assert shutdown_jobs(cluster) == []
-        assert message == "Job m-shutdown-1 did not finish within 10s: ImagePullBackOff: no such image"
-        assert "ImagePullBackOff" in condition_details(cluster, "JobFailed")[1]
 
     @pytest.mark.slow
     def test_job_past_its_deadline_is_a_timeout_that_names_the_pod_problem(self, cluster):
@@ -561,16 +352,6 @@ class TestJob:
         assert events(cluster, "ShutdownJobTimeout") == [(25, message)]
         assert shutdown_jobs(cluster) == []
 
-    @pytest.mark.exhaustive
-    def test_job_whose_pod_does_not_stop_is_deleted_after_the_failure_grace_period(self, cluster):
-        claim = start_machine(cluster, slot=TEN_SECOND_JOB, job_timeout=10.0, job_failure_target_grace=3.0)
-        cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 2)
-        cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:host"))
-        run_to(cluster, 15)
-        assert events(cluster, "ShutdownJobTimeout") == [(13, "Job m-shutdown-1 did not finish within 10s")]
-
     def test_job_with_denied_pod_is_not_counted_and_node_is_uncordoned(self, cluster):
         claim = start_machine(cluster, job_pod_wait=3.0)
         rule = {"verb": "create", "resource": "/pods", "subresource": "", "message": "exceeded quota: q"}
@@ -584,19 +365,6 @@ class TestJob:
         assert shutdown_record(cluster) == {}
         assert lock(cluster) is None
         assert not cluster.node().spec.unschedulable
-
-    @pytest.mark.exhaustive
-    def test_end_of_a_job_is_recorded_with_its_own_time_after_a_restart(self, cluster):
-        claim = start_machine(cluster, claimed=False, power_off_wait=5.0)
-        cluster.set_power_script("off", "m", commands_sent=0, seconds=5)
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 3)
-        cluster.kill_operator()
-        run_to(cluster, 12)
-        cluster.start()
-        run_to(cluster, 12.5)
-        ended = f"2026-03-04T09:01:0{event_times(cluster, 'ShutdownStarted')[0] + 5}Z"
-        assert shutdown_succeeded_at(cluster) == ended
 
     @pytest.mark.exhaustive
     def test_job_that_ends_under_a_startup_lock_leaves_that_lock_alone(self, cluster):

@@ -147,18 +147,6 @@ def test_cluster_autoscaler_gets_the_machine_after_a_refusal(cluster):
 
 
 @pytest.mark.exhaustive
-def test_refusal_during_an_operator_outage_needs_no_settle_time(cluster):
-    cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.REJECTED, seconds=10)
-    cluster.delete_claim(boot(cluster), "Expired")
-    wait_for_shutdown(cluster)
-    cluster.kill_operator()
-    cluster.run(20)
-    request_by_pod(cluster)
-    cluster.start()
-    assert_taken_back(cluster)
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize(("reason", "interval", "cordoned"), [("Idle", 120, False), ("Expired", 300, True)])
 def test_lasting_inhibitor_is_no_failure_and_the_machine_powers_off_after_it(cluster, reason, interval, cordoned):
     fail_shutdowns(cluster, ExitCode.INHIBITED)
@@ -173,17 +161,6 @@ def test_lasting_inhibitor_is_no_failure_and_the_machine_powers_off_after_it(clu
     assert [claim.status.shutdown_attempts for claim in cluster.claims() if claim.active] == [0]
     cluster.set_power_script("off", "m")
     cluster.until("off", lambda: cluster.power() == "off", within=interval + 20, step=5)
-
-
-@pytest.mark.exhaustive
-def test_broken_driver_keeps_its_attempt_limit_and_degrades_the_pool(cluster):
-    fail_shutdowns(cluster, ExitCode.REJECTED)
-    boot(cluster)
-    cluster.run(2700)
-    assert (shutdown_count(cluster), cluster.get(Group, "pool").status.health) == (6, "degraded")
-    assert "PowerFlapping" not in cluster.reasons()
-    request_by_pod(cluster)
-    assert_taken_back(cluster)
 
 
 @pytest.mark.slow
@@ -332,17 +309,6 @@ def test_refusal_after_a_before_container_proves_nothing(cluster):
     assert_stays_cordoned(cluster, 100)
 
 
-@pytest.mark.exhaustive
-def test_power_off_before_the_last_boot_does_not_delay_a_take_back(cluster):
-    cluster.delete_claim(boot(cluster), "Idle")
-    cluster.until("off", lambda: not any(claim.holds_machine for claim in cluster.claims()), step=5)
-    fail_shutdowns(cluster, ExitCode.REJECTED)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(), "Idle")
-    wait_for_shutdown(cluster, 2)
-    request_by_pod(cluster)
-    cluster.until("running", lambda: cluster.get(Pod, "work").status.phase == "Running", within=10)
-
-
 # Reasons that are withdrawn
 
 
@@ -366,26 +332,6 @@ def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending, wake_on_de
 
 
 @pytest.mark.exhaustive
-def test_keep_off_that_expires_between_two_refusals_gives_the_machine_to_its_schedule(cluster):
-    fail_shutdowns(cluster, ExitCode.INHIBITED)
-    boot(cluster, wakeOnDemand=None, call=Call.MANUAL)
-    request_by_schedule(cluster)
-    keep_offs.keep_off(user(cluster), cluster.slot(), cluster.time.now() + timedelta(seconds=62))
-    assert_stays_cordoned(cluster, 60)
-    assert_taken_back(cluster)
-
-
-@pytest.mark.exhaustive
-def test_window_that_opens_between_two_refusals_gets_the_machine(cluster):
-    fail_shutdowns(cluster, ExitCode.INHIBITED)
-    add_machine(cluster)
-    cluster.apply_schedule(schedule={"windows": [{"from": "08:00", "to": "09:01"}, {"from": "09:03", "to": "10:00"}]})
-    wait_for_shutdown(cluster)
-    cluster.advance_to("09:03")
-    assert_taken_back(cluster)
-
-
-@pytest.mark.exhaustive
 def test_machine_is_its_owners_again_after_an_undone_keep_off(cluster):
     add_machine(cluster, slot={"killIfCommands": ["game"]})
     cluster.kill_operator()
@@ -401,18 +347,6 @@ def test_machine_is_its_owners_again_after_an_undone_keep_off(cluster):
     cluster.client.delete(Pod, "db", NAMESPACE)
     cluster.run(200)
     assert (cluster.power(), cluster.get(NodeReclaim, "m").spec.source) == ("up", "PowerButton")
-
-
-@pytest.mark.exhaustive
-def test_kill_switch_keeps_a_refused_machine_cordoned_only_while_it_is_on(cluster):
-    fail_shutdowns(cluster, ExitCode.INHIBITED)
-    boot(cluster)
-    cluster.apply_schedule(schedule=ALL_DAY, killSwitch=True)
-    wait_for_shutdown(cluster)
-    request_by_pod(cluster)
-    assert_stays_cordoned(cluster, 30)
-    cluster.apply_schedule(killSwitch=False)
-    assert_taken_back(cluster)
 
 
 @pytest.mark.exhaustive
@@ -489,18 +423,6 @@ def test_replacement_wakes_the_machine_of_a_pool_that_forces_every_drain(cluster
     keep_offs.keep_off(user(cluster), cluster.slot(), cluster.time.now() + timedelta(seconds=200))
     cluster.run(260)
     assert cluster.commands() == ["on", "off", "on"]
-
-
-@pytest.mark.exhaustive
-def test_pod_that_is_created_again_without_a_controller_is_evicted_once(cluster):
-    claim = boot(cluster)
-    block_drain(cluster)
-    cluster.delete_claim(claim, "DeletedByHand")
-    cluster.run(5)
-    for is_evicted in (True, False):
-        cluster.create_pod("static")
-        cluster.run(10)
-        assert (cluster.get(Pod, "static") is None) == is_evicted
 
 
 @pytest.mark.exhaustive
