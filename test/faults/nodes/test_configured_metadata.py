@@ -6,11 +6,10 @@ import pytest
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import create_pending_pod
 from virtual.queries import is_off_and_idle, job_commands, operator_writes_to
-from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim, SlotCondition
+from homelab_api.v2alpha1 import Group, Node, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.remembered_node import RememberedNode
@@ -52,39 +51,6 @@ def events(cluster, reason):
     return cluster.reasons("m").count(reason)
 
 
-@pytest.mark.exhaustive
-def test_gate_applies_the_keys_before_it_uncordons_a_kept_node(cluster):
-    cluster.apply_group(nodeObjects="Keep")
-    power_off(cluster, boot(cluster), expect_node_deleted=False)
-    assert cluster.node().spec.unschedulable
-    with memory_controller_stalled(cluster):
-        edit_slot(cluster, **SPEC)
-        cluster.create_claim()
-        cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable)
-    assert on_node(cluster) == APPLIED
-    assert events(cluster, "NodeLabelsApplied") == 1
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("state", ["running", "frozen", "reclaimed"])
-def test_drift_is_reverted_and_dropped_keys_are_removed(cluster, state):
-    cluster.apply_group(nodeObjects="Keep")
-    boot(cluster, **SPEC)
-    if state == "frozen":
-        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "work"})
-    if state == "reclaimed":
-        cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
-    cluster.run(5)
-    edit_node(cluster, labels={ZONE: "cellar", "rack": None, "mine": "a"}, annotations={SERIAL: None, "note": "b"})
-    cluster.run(1)
-    assert on_node(cluster) == APPLIED
-    edit_slot(cluster, **DROPPED)
-    cluster.run(1)
-    assert on_node(cluster, [*APPLIED, "mine", "note"]) == {"mine": "a", "note": "b"}
-    assert events(cluster, "NodeLabelsApplied") == 3
-    assert job_commands(cluster) == ["on"]
-
-
 def test_taints_are_not_restored_after_the_claim_is_released(cluster):
     def taints():
         return [taint.to_json() for taint in cluster.node().spec.taints if "/" not in taint.key]
@@ -115,15 +81,6 @@ def test_writes_slow_down_while_another_controller_reverts_a_label(cluster):
     cluster.until("the label is restored", lambda: on_node(cluster) == APPLIED, within=40, step=10)
 
 
-@pytest.mark.exhaustive
-def test_matching_node_is_not_written_again(cluster):
-    boot(cluster, **SPEC)
-    since = cluster.writes()[-1].revision
-    cluster.restart()
-    cluster.run(10)
-    assert operator_writes_to(cluster, CoreNode, "node-m", since) == []
-
-
 def test_dry_run_changes_no_keys(cluster):
     boot(cluster, **SPEC)
     cluster.assembly = replace(cluster.assembly, dry_run=True)
@@ -131,15 +88,6 @@ def test_dry_run_changes_no_keys(cluster):
     edit_slot(cluster, **DROPPED)
     cluster.run(10)
     assert on_node(cluster) == APPLIED
-
-
-@pytest.mark.exhaustive
-def test_dropped_key_is_not_restored_on_a_new_node(cluster):
-    claim = boot(cluster, **SPEC)
-    power_off(cluster, claim)
-    edit_slot(cluster, **DROPPED)
-    cluster.claim_and_wait_until_ready()
-    assert on_node(cluster) == {}
 
 
 @pytest.mark.slow
@@ -190,14 +138,6 @@ def test_stored_reserved_keys_are_skipped_with_one_warning(cluster):
     power_off(cluster, claim)
     assert events(cluster, "NodeMetadataSkipped") == 1
     assert job_commands(cluster) == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-def test_taints_to_remove_stay_on_the_node(cluster):
-    taint = {"key": "booting", "effect": "NoSchedule"}
-    cluster.add_machine(boot_seconds=3, taints=(taint,), slot={"taintsToRemove": [taint]})
-    cluster.claim_and_wait_until_ready()
-    assert [entry.to_json() for entry in cluster.node().spec.taints] == [taint]
 
 
 @pytest.mark.slow

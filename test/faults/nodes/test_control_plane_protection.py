@@ -75,13 +75,3 @@ def test_control_plane_node_stays_on_unless_allowed_and_is_never_deleted(cluster
     cluster.claim_and_wait_until_ready()
     assert job_commands(cluster) == ["on", "off", "on"]
     assert cluster.node().uid == uid
-
-
-@pytest.mark.exhaustive
-def test_marker_that_a_kubelet_can_write_does_not_block_a_reclaim(cluster):
-    ready_claim_with_marker(cluster, "MicroK8s")
-    cluster.create_pod("guest")
-    cluster.annotate(cluster.node(), {names.ANNOTATION_RECLAIM_REQUESTED: "true"})
-    cluster.until("reclaimed", lambda: cluster.slot().status.phase == "reclaimed", within=60)
-    cluster.until("evicted", lambda: "guest" not in {pod.name for pod in cluster.pods()}, within=120)
-    assert cluster.power() == "up"

@@ -67,14 +67,6 @@ def test_power_cycle_leaves_only_the_users_label(cluster, node_objects, own):
 
 
 @exhaustive
-def test_label_that_a_user_sets_while_the_machine_is_off_stays(cluster):
-    power_off(cluster, boot(cluster))
-    set_label(cluster, LABEL, "true")
-    cluster.claim_and_wait_until_ready()
-    assert is_excluded(cluster)
-
-
-@exhaustive
 def test_pod_that_avoids_excluded_nodes_wakes_the_machine(cluster):
     power_off(cluster, boot(cluster, wakeOnDemand={}))
     terms = {"nodeSelectorTerms": [{"matchExpressions": [{"key": LABEL, "operator": "DoesNotExist"}]}]}

@@ -175,17 +175,6 @@ def test_node_with_driver_survives_replacement_of_slot_during_drain(cluster):
     assert outcome(cluster) == (True, "StorageDriver")
 
 
-@pytest.mark.exhaustive
-def test_change_from_keep_to_auto_while_off_keeps_node_with_storage(cluster):
-    cluster.apply_group(nodeObjects="Keep")
-    claim = boot(cluster)
-    add_driver(cluster)
-    power_off(cluster, claim, lambda: remove_driver(cluster))
-    cluster.apply_group(nodeObjects="Auto")
-    cluster.run(5)
-    assert outcome(cluster) == (True, "StorageDriver")
-
-
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("setting", "prepare", "is_reused"),

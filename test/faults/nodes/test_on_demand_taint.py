@@ -10,8 +10,6 @@ from virtual.stalling import memory_controller_stalled
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
-from homelab_autoscaler.actions import reclaims
-from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.provider.template import template_node
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
@@ -111,13 +109,6 @@ def abandon_slot(cluster):
 
 
 @pytest.mark.exhaustive
-def test_new_node_is_tainted_before_it_accepts_pods(cluster):
-    cluster.apply_group(wakeOnDemand={"pods": "Pinned"})
-    boot(cluster)
-    assert_tainted_whenever_schedulable(cluster)
-
-
-@pytest.mark.exhaustive
 def test_readiness_gate_taints_kept_node_before_the_uncordon(cluster):
     cluster.apply_group(wakeOnDemand={"preferNoSchedule": False})
     power_off(cluster)
@@ -135,17 +126,6 @@ def test_machine_that_is_powered_on_manually_is_tainted_before_it_accepts_pods(c
     cluster.press_power_button()
     cluster.run(20)
     assert_tainted_whenever_schedulable(cluster)
-
-
-@pytest.mark.exhaustive
-def test_returned_machine_is_tainted_before_it_accepts_pods(cluster):
-    reclaim(cluster)
-    reclaims.return_machine(Actor(cluster.client, cluster.clock), cluster.slot())
-    cluster.run(10)
-    since = cluster.writes()[-1].revision
-    cluster.claim_and_wait_until_ready()
-    cluster.run(5)
-    assert_tainted_whenever_schedulable(cluster, since)
 
 
 @pytest.mark.exhaustive

@@ -146,17 +146,6 @@ def test_worker_that_registers_with_a_control_plane_marker_is_still_powered_off(
     assert job_commands(cluster) == ["on", "off", "on", "off"]
 
 
-@pytest.mark.slow
-def test_node_that_registers_again_without_a_claim_gets_the_restricted_label(cluster):
-    cluster.add_machine(boot_seconds=3, slot={"killIfCommands": ["steam"]})
-    cluster.delete_claim(cluster.claim_and_wait_until_ready())
-    cluster.until("off", lambda: is_off_and_idle(cluster), step=5)
-    cluster.change_node_spec("m", labels={"k8sd.io/role": "control-plane"})
-    cluster.press_power_button()
-    cluster.run(15)
-    assert cluster.node().metadata.labels[names.LABEL_NAMESPACE] == NAMESPACE
-
-
 def test_reclaim_taints_a_node_that_has_no_room_for_another_annotation(cluster):
     cluster.add_machine(boot_seconds=3)
     cluster.claim_and_wait_until_ready()

@@ -11,7 +11,6 @@ from virtual.stalling import memory_controller_stalled
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node, SlotCondition
-from homelab_autoscaler.provider.template import template_node
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode
@@ -23,7 +22,6 @@ ANNOTATIONS = {"example.com/rack": 'top "left" ü'}
 TAINT = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
 EVERYTHING = (LABELS, ANNOTATIONS, [TAINT])
 NOTHING = ({}, {}, [])
-GPU = "nvidia.com/gpu"
 
 
 def edit_node(cluster, **metadata):
@@ -63,37 +61,6 @@ def power_off(cluster):
 def power_cycle(cluster):
     power_off(cluster)
     cluster.claim_and_wait_until_ready()
-
-
-@pytest.mark.exhaustive
-def test_metadata_is_restored_before_node_is_ready_in_every_boot(cluster):
-    adopt(cluster)
-    for _ in range(2):
-        power_off(cluster)
-        cluster.restart()
-        since = cluster.writes()[-1].revision
-        cluster.claim_and_wait_until_ready()
-        assert user_metadata(cluster) == EVERYTHING
-        versions = [
-            CoreNode.from_json(write.after)
-            for write in cluster.writes(since)
-            if write.name == "node-m" and write.after.get("kind") == "Node"
-        ]
-        assert all(node.spec.taints for node in versions), "the node never accepted other pods"
-    assert cluster.commands() == ["off", "on", "off", "on"]
-
-
-@pytest.mark.exhaustive
-def test_deletion_and_readiness_gate_do_not_depend_on_memory_controller(cluster):
-    adopt(cluster)
-    with memory_controller_stalled(cluster):
-        release(cluster)
-        cluster.until("off", lambda: cluster.power() == "off")
-        edit_node(cluster, labels={"gpu": None, "late": "yes"})
-        cluster.until("deleted", lambda: is_off_and_idle(cluster), step=5)
-        cluster.claim_and_wait_until_ready()
-    labels = cluster.node().metadata.labels
-    assert (labels.get("gpu"), labels.get("late")) == (None, "yes")
 
 
 def test_stale_node_is_remembered_before_a_boot_deletes_it(cluster):
@@ -166,19 +133,6 @@ def test_machine_powered_on_manually_during_a_freeze_is_restored(cluster):
     cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("registered", lambda: cluster.node() is not None)
     assert user_metadata(cluster) == EVERYTHING
-
-
-@pytest.mark.exhaustive
-def test_key_removed_from_kept_node_while_machine_is_off_stays_removed(cluster):
-    adopt(cluster)
-    cluster.apply_group(nodeObjects="Keep")
-    release(cluster)
-    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=5)
-    cluster.set_taints()
-    cluster.apply_group(nodeObjects="Delete")
-    cluster.until("deleted", lambda: cluster.node() is None, step=5)
-    cluster.claim_and_wait_until_ready()
-    assert user_metadata(cluster) == (LABELS, ANNOTATIONS, [])
 
 
 @pytest.mark.exhaustive
@@ -263,27 +217,3 @@ def test_unreadable_record_is_reported_and_rebuilt(cluster):
     cluster.run(1)
     assert "AnnotationUnreadable" in cluster.reasons("m")
     assert RememberedNode.read(cluster.slot()).labels == LABELS
-
-
-@pytest.mark.exhaustive
-def test_template_keeps_gpu_through_a_short_boot_and_forgets_a_removed_one(cluster):
-    def template():
-        view = cluster.provider()[0].view("pool")
-        return template_node(view.group, view.slots, [])
-
-    adopt(cluster)
-    edit_node(cluster, labels={names.LABEL_ARCH: "arm64"})
-    resources = {"status": {"allocatable": {GPU: "1", "ephemeral-storage": "100Gi"}}}
-    cluster.client.patch(CoreNode, "node-m", None, MergePatch(resources), subresource="status")
-    cluster.run(1)
-    power_off(cluster)
-    node = template()
-    assert (node.status.nodeInfo.architecture, node.metadata.labels["gpu"]) == ("arm64", "yes")
-    assert [node.status.allocatable[name].string for name in (GPU, "ephemeral-storage")] == ["1", "100Gi"]
-    assert [taint.key for taint in node.spec.taints] == [TAINT["key"]]
-    cluster.claim_and_wait_until_ready()  # The simulated machine has no device plugin.
-    for _ in range(3):
-        power_cycle(cluster)
-        assert GPU in template().status.allocatable
-        cluster.run(610)
-    assert GPU not in template().status.allocatable

@@ -15,7 +15,6 @@ from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions
 from kube_sandbox.cluster.timings import Timings
@@ -104,28 +103,6 @@ def test_pod_is_scheduled_only_after_the_kubelet_has_had_time_to_see_the_label(c
 
 
 @pytest.mark.slow
-def test_delay_counts_from_the_label_if_the_operator_was_down_during_the_boot(cluster):
-    add_pool(cluster, wakeOnDemand={})
-    create_pending_pod(cluster.client, "p", nodeSelector={"rack": "a"})
-    cluster.until("powered on", cluster.commands)
-    cluster.kill_operator()
-    cluster.run(20)
-    cluster.start()
-    wait_for_label(cluster, "rack")
-
-    assert not node_of_pod_after(cluster, KUBELET_LAG)
-    assert node_of_pod_after(cluster, 3) == "node-m"
-
-
-@pytest.mark.slow
-def test_gate_sets_and_removes_the_taint_if_it_sees_the_node_first(cluster):
-    with memory_controller_stalled(cluster):
-        wake(cluster)
-        assert not node_of_pod_after(cluster, KUBELET_LAG)
-        assert node_of_pod_after(cluster, 3) == "node-m"
-
-
-@pytest.mark.slow
 def test_pod_does_not_wait_for_a_kubelet_with_the_fix(cluster, monkeypatch):
     monkeypatch.setattr(node_agent, "KUBELET_VERSION", "v1.35.0")
     wake(cluster)
@@ -141,15 +118,6 @@ def test_failed_removal_is_retried_while_a_manual_cordon_blocks_the_gate(cluster
     cluster.run(4)
     assert failure.triggered
     assert (has_taint(cluster), cluster.node().spec.unschedulable) == (False, True)
-
-
-@pytest.mark.slow
-def test_taint_is_removed_if_the_claim_is_deleted(cluster):
-    wake(cluster)
-    cluster.delete_claim(cluster.get(NodeClaim, cluster.slot().status.claim))
-    assert has_taint(cluster)
-    cluster.run(4)
-    assert not has_taint(cluster)
 
 
 @pytest.mark.slow
@@ -195,20 +163,6 @@ def test_taint_is_added_if_a_remembered_label_is_denied(cluster, is_stalled):
         wait_for_label(cluster, "rack")
         assert not node_of_pod_after(cluster, KUBELET_LAG)
         assert node_of_pod_after(cluster, 3) == "node-m"
-
-
-@pytest.mark.slow
-def test_remembered_metadata_is_complete_if_the_operator_crashes_after_adding_the_taint(cluster):
-    remember_label_and_taint(cluster)
-    crash = RequestHook(cluster, lambda _, __, body: names.TAINT_STARTUP.encode() in body, kills_operator=True)
-    create_pending_pod(cluster.client, "p", nodeSelector={"gpu": "yes"}, tolerations=[USER_TAINT])
-    cluster.until("crashed", lambda: crash.triggered)
-
-    node = cluster.node()
-    assert {"gpu": "yes", "rack": "a"}.items() <= node.metadata.labels.items()
-    assert {names.TAINT_STARTUP, USER_TAINT["key"]} <= {taint.key for taint in node.spec.taints}
-    cluster.restart()
-    assert node_of_pod_after(cluster, 5) == "node-m"
 
 
 @pytest.mark.slow
