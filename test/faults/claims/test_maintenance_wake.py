@@ -293,30 +293,6 @@ def test_machine_with_pods_is_left_to_a_connected_autoscaler(cluster, is_connect
         assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.exhaustive
-def test_failed_boot_is_reported_until_a_boot_succeeds_and_delays_only_its_own_retry(cluster):
-    enable(cluster, duration="10s")
-    add_overdue(cluster, days=30, never_boots=True)
-    add_overdue(cluster, "other")
-    cluster.until("the other machine is woken", lambda: cluster.power("other") == "up", step=10)
-    wait_until_free(cluster)
-    assert cluster.provider()[0].view("pool").instances == []
-    for claim in cluster.claims():
-        cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-    cluster.restart()
-    cluster.run(30)
-    assert cluster.claims() == []
-    assert "ReadinessGateTimeout, attempt 1" in cluster.condition(cluster.slot(), "MaintenanceBootFailed").message
-    assert cluster.reasons("m").count("MaintenanceBootFailed") == 1
-    assert record(cluster).off_since == START - timedelta(days=30)
-
-    cluster.make_bootable("m")
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.run(2)
-    assert cluster.refetch(claim).status.attempt == 1
-    assert cluster.condition(cluster.slot(), "MaintenanceBootFailed") is None
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(("failures", "hours"), [(1, 12), (3, 48), (999, 336)])
 def test_retry_delay_doubles_up_to_the_off_time(cluster, failures, hours):

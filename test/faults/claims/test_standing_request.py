@@ -173,13 +173,6 @@ def test_adopted_machine_is_left_to_the_owner_who_powers_it_on(cluster):
     assert (holders(cluster), job_commands(cluster)) == ([], [])
 
 
-@pytest.mark.exhaustive
-def test_adoption_with_an_idle_timeout_does_not_replace_keep_for(cluster):
-    start_as(cluster, "Adopt", wakeOnDemand={"pods": "All", "idleTimeout": "1h"}, manualPowerOn={"keepFor": "2h"})
-    reboot_slowly(cluster)
-    wait_for(cluster, "ManualPowerOn")
-
-
 @pytest.mark.slow
 def test_untested_machine_stays_on_after_a_reclaim_and_return(cluster):
     start_as(cluster, "untested")

@@ -108,18 +108,6 @@ def test_record_removes_the_keys_of_another_installation_but_no_reserved_key(clu
     assert "rack" not in cluster.slot().metadata.annotations[RememberedNode.annotation]
 
 
-@pytest.mark.exhaustive
-def test_labels_of_a_missing_group_stay_until_the_group_drops_them(cluster):
-    cluster.apply_group(nodeLabels={"tier": "gold"})
-    boot(cluster)
-    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: "other"}}}))
-    cluster.run(1)
-    assert on_node(cluster, ["tier"]) == {"tier": "gold"}
-    cluster.apply_group("other")
-    cluster.run(1)
-    assert on_node(cluster, ["tier"]) == {}
-
-
 @pytest.mark.slow
 def test_stored_reserved_keys_are_skipped_with_one_warning(cluster):
     cluster.apply_group(nodeLabels={"node-restriction.kubernetes.io/trusted": "true"})

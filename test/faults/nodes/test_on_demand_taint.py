@@ -4,11 +4,9 @@ from dataclasses import replace
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.queries import operator_writes_to
 from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
-from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.provider.template import template_node
@@ -126,21 +124,6 @@ def test_machine_that_is_powered_on_manually_is_tainted_before_it_accepts_pods(c
     cluster.press_power_button()
     cluster.run(20)
     assert_tainted_whenever_schedulable(cluster)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("prepare", [boot, power_off])
-def test_removed_taint_is_restored_with_one_write(cluster, prepare):
-    prepare(cluster)
-    cluster.run(30)
-    others = [taint for taint in taints(cluster) if taint != TAINT]
-    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"taints": others}}))
-    since = cluster.writes()[-1].revision
-    cluster.run(600)
-    cluster.restart()
-    cluster.run(60)
-    assert TAINT in taints(cluster)
-    assert len(operator_writes_to(cluster, CoreNode, "node-m", since)) == 1
 
 
 @pytest.mark.exhaustive

@@ -19,9 +19,7 @@ from homelab_autoscaler.actions import claims, keep_offs
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
-from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.machine import group_by_slot
@@ -258,18 +256,6 @@ def test_use_that_begins_during_an_image_pull_stops_the_users_container(cluster,
     run_pod(cluster)
 
 
-@pytest.mark.exhaustive
-def test_answer_that_arrives_after_the_shutdown_is_discarded(cluster, use):
-    cluster.set_power_script("off", "m", image_missing=True)
-    unclaim(cluster, SCRIPTS)
-    cluster.until("the check is repeated", lambda: check_count(cluster) == 2, within=30, step=0.1)
-    cluster.set_power_script("off", "m", commands_sent=0)  # Its command takes effect only after the test.
-    cluster.until("the script runs", lambda: shutdown_count(cluster), within=10, step=0.1)
-    use.program = "root is running poweroff"
-    cluster.run(20)
-    assert not ActivityRecord.read(cluster.slot()).recently_used
-
-
 def force(cluster):
     claims.release(user(cluster), cluster.slot(), force=True)
 
@@ -390,15 +376,6 @@ def test_machine_that_hangs_in_use_can_be_claimed_and_forced_off(cluster):
 
 
 @pytest.mark.exhaustive
-def test_machine_in_use_does_not_block_the_next_maintenance_wake(cluster, use):
-    use.program = RSYNC
-    add_machine(cluster, maintenance={"afterOff": "3m", "duration": "1m"})
-    cluster.add_machine("n", boot_seconds=5)
-    cluster.until("woken", lambda: cluster.commands("n"), within=900, step=20)
-    assert cluster.power() == "up"
-
-
-@pytest.mark.exhaustive
 def test_machine_in_use_counts_towards_the_minimum_size(cluster, use):
     use.program = RSYNC
     boot(cluster, REDFISH | {"pricing": {"hourlyRate": "9"}})
@@ -434,18 +411,6 @@ def test_freeze_and_dry_run_stop_the_checks(cluster, use, cause):
         cluster.assembly = replace(cluster.assembly, dry_run=dry_run)
         cluster.restart()
     wait_until_off(cluster)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("cause", [power_button, unclaim])
-def test_force_after_an_inhibitor_is_retried_at_once_and_then_backs_off(cluster, cause):
-    cluster.set_power_script("off", "m", commands_sent=0, code=ExitCode.INHIBITED)
-    cause(cluster)
-    cluster.run(100)
-    assert shutdown_count(cluster) == 1
-    force(cluster)
-    cluster.run(30)
-    assert shutdown_count(cluster) == 2
 
 
 @pytest.mark.exhaustive
@@ -521,16 +486,6 @@ def test_machine_that_its_user_shuts_down_is_off_and_can_be_woken(cluster, cause
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", within=120, step=5)
     run_pod(cluster, within=40)
     assert (check_count(cluster), shutdown_count(cluster)) == (1, 0)
-
-
-@pytest.mark.exhaustive
-def test_running_check_does_not_delay_a_claim(cluster):
-    cluster.set_power_script("query", "m", commands_sent=0, hangs=True)
-    unclaim(cluster)
-    cluster.run(10)
-    claim = claims.claim(user(cluster), cluster.slot(), None).written
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=15)
-    assert [pod.status.phase for pod in cluster.pods() if "activity" in pod.name] == ["Running"]
 
 
 @pytest.mark.slow

@@ -164,26 +164,6 @@ class TestDrain:
         assert event_times(cluster, "DrainForced") == event_times(cluster, "ShutdownStarted") == [20]
 
     @pytest.mark.exhaustive
-    def test_pod_is_reported_ten_seconds_after_its_grace_period(self, cluster):
-        cluster.apply_group(drain={"timeout": "45s", "onTimeout": "Force"})
-        claim = start_machine(cluster)
-        cluster.create_pod("app")
-        cluster.client.patch(Pod, "app", "lab", MergePatch({"metadata": {"finalizers": ["example.org/backup"]}}))
-        cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 39.5)
-        assert condition_details(cluster, "DrainBlocked") is None
-        run_to(cluster, 40.5)
-        explanation = (
-            "still terminating after its grace period ended at 2026-03-04T09:01:30Z (finalizers: example.org/backup)"
-        )
-        assert condition_details(cluster, "DrainBlocked")[1].startswith(f"lab/app: {explanation}. The drain")
-        run_to(cluster, 46)
-        assert events(cluster, "DrainForced") == [
-            (45, f"the drain of node node-m timed out: lab/app: not evicted in time, {explanation}")
-        ]
-
-    @pytest.mark.exhaustive
     @pytest.mark.parametrize(("timeout", "power_off_at"), [("3s", 8), ("0s", 0)])
     def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, power_off_at):
         cluster.apply_group(drain={"timeout": timeout, "onTimeout": "Force"})

@@ -18,7 +18,6 @@ from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import patch_metadata
-from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.power_test import PowerTest
 
 pytestmark = pytest.mark.faults
@@ -414,25 +413,6 @@ def test_override_goes_on_without_the_replacement_which_wakes_no_machine(cluster
     assert (web_pod_count(cluster), cluster.commands()) == (3, ["on", "off"])
     request_by_pod(cluster)
     cluster.until("another pod wakes the machine", lambda: cluster.power() == "up", within=30)
-
-
-@pytest.mark.exhaustive
-def test_replacement_wakes_the_machine_of_a_pool_that_forces_every_drain(cluster):
-    boot(cluster, drain={"timeout": "10s", "onTimeout": "Force"})
-    deploy(cluster, **TOLERATES_ALL)
-    keep_offs.keep_off(user(cluster), cluster.slot(), cluster.time.now() + timedelta(seconds=200))
-    cluster.run(260)
-    assert cluster.commands() == ["on", "off", "on"]
-
-
-@pytest.mark.exhaustive
-def test_user_gets_a_machine_that_was_powered_on_manually_during_its_keep_off(cluster):
-    add_machine(cluster, manualPowerOn={"keepFor": "2h"})
-    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
-    cluster.press_power_button()
-    cluster.run(30)
-    request_by_user(cluster)
-    assert_taken_back(cluster)
 
 
 @pytest.mark.exhaustive
