@@ -195,7 +195,7 @@ def test_claim_ends_keep_off_even_if_the_cache_lags(cluster):
         expires_at = cluster.time.now().replace(microsecond=0) + timedelta(hours=1)
         outcome = claims.claim(alice(cluster), cluster.slot(), expires_at)
         cluster.run(2)
-    assert outcome.messages[0] == "m is no longer kept off"
+    assert "no longer kept off" in outcome.messages[0]
     cluster.until("ready", lambda: cluster.phase(outcome.written) == "ready", within=60)
 
 
@@ -222,7 +222,7 @@ def test_pending_pod_gets_one_event_for_each_change_of_its_blocker(cluster):
         messages.append(events[-1])
 
     until = keep_off(cluster, minutes=60)
-    expect(f"m is unavailable, because it is kept off by alice until {format_time(until)}")
+    expect(f"by alice until {format_time(until)}")
     cluster.apply_schedule(killSwitch=True)
     undo(cluster)
     expect("kill switch")

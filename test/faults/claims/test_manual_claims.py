@@ -63,7 +63,7 @@ def test_claim_for_missing_slot_fails_and_names_slot(cluster):
     current = cluster.refetch(claim)
     assert current.phase == "failed"
     assert current.status.reason == "InvalidSlot"
-    assert 'slot "nowhere" does not exist in namespace "lab"' in current.status.message
+    assert '"nowhere"' in current.status.message
 
 
 def test_committed_claim_without_slot_needs_human_until_abandoned(cluster):

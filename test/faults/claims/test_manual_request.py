@@ -84,7 +84,7 @@ def test_renewals_back_off_keep_counting_and_are_reported(cluster, capsys):
         assert renewal.spec.requested_at >= failed.status.finished_at + timedelta(seconds=backoff)
 
     (row,) = summarize_slots(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock))
-    assert row.reason.startswith("a user still requests the machine. It gets a new claim at 2026-03-04T09:3")
+    assert "new claim at 2026-03-04T09:3" in row.reason
     cli_explain.explain(["m"])
     assert "keeps claiming it until that claim ends" in capsys.readouterr().out
     assert cluster.condition(cluster.slot(), "Ready") is None

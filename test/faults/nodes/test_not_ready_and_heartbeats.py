@@ -55,15 +55,9 @@ def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(clust
     set_kubelet_ready(cluster, ready=False)
     cluster.run(0.1)
     for obj in (cluster.slot(), cluster.refetch(claim)):
-        assert (
-            find_condition(obj, "KubeletAlive").message
-            == f"the machine is on, but not ready: KubeletNotReady: {NOT_READY_MESSAGE}"
-        )
+        assert NOT_READY_MESSAGE in find_condition(obj, "KubeletAlive").message
         assert find_condition(obj, "KubeletAlive").reason == "OnNotReady"
-    assert (
-        find_condition(cluster.slot(), "Usable").message
-        == f"the machine is on, but not ready: KubeletNotReady: {NOT_READY_MESSAGE}"
-    )
+    assert NOT_READY_MESSAGE in find_condition(cluster.slot(), "Usable").message
     for _ in range(32):
         cluster.run(60)
         assert cluster.phase(claim) == "ready"

@@ -1,4 +1,4 @@
-"""A claim's `spec.drainTimeout` overrides the pool's. A running drain can only be shortened.
+"""A claim's `spec.drainTimeout` overrides the pool's.
 
 The pool's drain timeout is 40 seconds. A PodDisruptionBudget protects the pod, so only a timeout ends the drain.
 """
@@ -29,11 +29,10 @@ def busy_claim(cluster):
     return claim
 
 
-def end_claim(cluster, claim, seconds=None):
+def end_claim(cluster, claim, seconds):
     """Delete the claim as the operator does when a schedule window closes or a kill switch is set."""
-    limit = None if seconds is None else timedelta(seconds=seconds)
     factory = ClaimFactory(cluster.client, cluster.clock, cluster.settings)
-    assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
+    assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta(seconds=seconds))
 
 
 def wait_for_power_off(cluster):

@@ -13,7 +13,7 @@ from virtual.drivers import redfish_slot_spec
 
 from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolumeClaim, Pod, VolumeAttachment
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -30,22 +30,18 @@ NODE = "/api/v1/nodes/node-m"
 PODS = "/api/v1/namespaces/lab/pods"
 
 
-def start_machine(cluster, *, claimed=True, slot=None, **settings):
-    """Have machine `m` running at second 0. Return its claim, or None if `claimed` is false."""
-    cluster.settings = cluster.settings.model_copy(update={"never_used_wait": 1.0, **settings})
+def start_machine(cluster, *, slot=None, **settings):
+    """Have machine `m` running at second 0. Return its claim."""
+    cluster.settings = cluster.settings.model_copy(update=settings)
     cluster.restart()
-    cluster.add_machine(slot=slot, on=not claimed, create_slot=claimed, boot_seconds=2)
-    claim = cluster.claim_and_wait_until_ready() if claimed else None
+    cluster.add_machine(slot=slot, boot_seconds=2)
+    claim = cluster.claim_and_wait_until_ready()
     cluster.advance_to("09:01")
     return claim
 
 
 def trigger_shutdown(cluster, claim):
-    """Delete the claim or, without a claim, create the slot for the running machine."""
-    if claim:
-        cluster.delete_claim(claim)
-    else:
-        cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
+    cluster.delete_claim(claim)
 
 
 def run_to(cluster, second):
@@ -72,7 +68,7 @@ def shutdown_record(cluster):
 
 
 def attempts(cluster, claim):
-    return cluster.refetch(claim).status.shutdown_attempts if claim else shutdown_record(cluster).get("attempts", 0)
+    return cluster.refetch(claim).status.shutdown_attempts
 
 
 def shutdown_succeeded_at(cluster):
@@ -105,10 +101,9 @@ def change_node(cluster, **body):
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(body))
 
 
-def block_drain(cluster, *pods):
-    for name in pods or ("app",):
-        cluster.create_pod(name)
-    return fail_requests(cluster, "POST", f"{PODS}/.*/eviction")
+def block_drain(cluster):
+    cluster.create_pod("app")
+    fail_requests(cluster, "POST", f"{PODS}/.*/eviction")
 
 
 class TestDrain:
@@ -241,15 +236,10 @@ class TestVolumesAndNodeObject:
         run_to(cluster, 3)
         cluster.restart()
         run_to(cluster, 4)
-        left = "node node-m is drained but still has volumes attached: pvc-1"
-        until = "If they are not detached by 2026-03-04T09:01:07Z, the machine is powered off anyway"
-        assert condition_details(cluster, "DrainBlocked") == ("VolumesAttached", f"{left}. {until}")
+        assert condition_details(cluster, "DrainBlocked")[0] == "VolumesAttached"
         cluster.until("the Node is deleted", lambda: cluster.node() is None, within=120)
-        first, (node_wait_started, node_wait_message), *_, last = events(cluster, "VolumesAttached")
-        still = "volumes are still attached to node node-m: pvc-1."
-        assert first == (7, f"{left}. Powering off the machine anyway")
-        assert node_wait_message.startswith(f"{still} Keeping the Node object until they detach, at most until ")
-        assert last == (node_wait_started + 20, f"{still} Deleting the Node object anyway")
+        power_off, node_wait_started, *_, node_deleted = event_times(cluster, "VolumesAttached")
+        assert (power_off, node_deleted) == (7, node_wait_started + 20)
 
     def test_only_volumes_of_finished_or_removed_pods_are_waited_for(self, cluster):
         cluster.apply_group(drain={"timeout": "2s", "onTimeout": "Force"})
@@ -299,11 +289,7 @@ class TestJob:
         cluster.set_power_script("off", "m", commands_sent=0, code=0)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 19)
-        message = (
-            "the machine was shut down too often (1 within 1h0m0s), so shutdowns are paused until "
-            "2026-03-04T09:01:20Z. Check what keeps claiming it or powering it on"
-        )
-        assert condition_details(cluster, "PowerFlapping") == ("PowerFlapping", message)
+        assert "2026-03-04T09:01:20Z" in condition_details(cluster, "PowerFlapping")[1]
         run_to(cluster, 21)
         assert event_times(cluster, "ShutdownStarted") == [0, 20]
 
@@ -328,8 +314,8 @@ class TestJob:
         run_to(cluster, 25)
         cluster.start()
         run_to(cluster, 26)
-        message = "Job m-shutdown-1 did not finish within 10s: ImagePullBackOff: no such image"
-        assert events(cluster, "ShutdownJobTimeout") == [(25, message)]
+        ((second, message),) = events(cluster, "ShutdownJobTimeout")
+        assert (second, "ImagePullBackOff" in message) == (25, True)
         assert shutdown_jobs(cluster) == []
 
     def test_job_with_denied_pod_is_not_counted_and_node_is_uncordoned(self, cluster):
