@@ -167,8 +167,6 @@ class Settings(BaseModel):
     """Time for a finished claim to be recorded on its slot."""
     slot_refresh_age: Seconds = 10.0
     """Maximum age of the slot data used to create a claim."""
-    start_spread: Annotated[SecondsOrOff, COMMON] = 0.0
-    """Minimum time between scheduled startups. 0 starts all machines at once."""
 
     # Pools
     idle_resync: Seconds = 300.0

@@ -9,7 +9,6 @@ from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT, node_name_of_slot
-from homelab_autoscaler.lifecycle.startup.throttle import INDEX_CIRCUIT, circuit_of_slot
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.runtime.controller.predicate import any_of, changed
 from homelab_autoscaler.slot.depends_on import INDEX_HOST
@@ -79,11 +78,6 @@ class EventMappers:
             return [*requests, *(related for slot in slots for related in self.related_slots(slot))]
 
         return extended_mapper
-
-    def slots_on_same_circuit(self, slot: Node) -> list[Request]:
-        """Map a slot to the slots on its electrical circuit, which share one boot limit."""
-        others = (other for name in circuit_of_slot(slot) for other in self._cached.slots.by_index(INDEX_CIRCUIT, name))
-        return [Request(other.namespace, other.name) for other in others]
 
     def slot_of_claim(self, claim: NodeClaim) -> list[Request]:
         """Map a claim to its slot."""

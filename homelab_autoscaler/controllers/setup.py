@@ -54,7 +54,6 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_job,
     slot_of_scheduled_machine,
 )
-from homelab_autoscaler.lifecycle.startup.throttle import INDEX_CIRCUIT, circuit_of_slot
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -121,7 +120,6 @@ def register_informers(cache: Cache, namespace: str | None, schedule_namespace: 
         INDEX_GROUP: group_of_slot,
         INDEX_HOST: hosts_of_slot,
         INDEX_POWER_DEVICE: device_index_keys,
-        INDEX_CIRCUIT: circuit_of_slot,
         INDEX_RECORDED_IDENTITY: recorded_identity_index_keys,
     }
     cache.informer(Node, namespace=namespace, indexers=slot_indexers)

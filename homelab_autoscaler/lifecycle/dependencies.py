@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import partial
@@ -34,7 +35,6 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
 )
 from homelab_autoscaler.lifecycle.startup.cancel import UnlaunchedStartups
 from homelab_autoscaler.lifecycle.startup.overdue import OverdueStartups
-from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
 from homelab_autoscaler.lifecycle.status.metering import Metering
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.slot.node_protection import NodeProtection
@@ -124,7 +124,8 @@ class Dependencies:
         self.power_status = PowerConditionTracker(client, self.pods)
         self.unlaunched = UnlaunchedStartups()
         self.overdue_startups = OverdueStartups(client, settings)
-        self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
+        # Startups on circuits begin one at a time. Simultaneous ones could keep giving way to each other's Jobs.
+        self.circuit_lock = threading.Lock()
 
         # Readers.
         reader_args = (self.heartbeats, clock, settings.power_off_wait, IdentityChecker.from_cache(cache))

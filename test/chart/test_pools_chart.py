@@ -10,6 +10,7 @@ from installed.cluster import ROOT, InstalledCluster
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1.enums import Call
+from homelab_api.v2alpha1.group import GroupSpec
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(300)]
@@ -52,6 +53,13 @@ def test_schedule_providers_are_rendered_with_their_kind():
         "TimeBasedSpotSchedule": ("nights", {"timezone": "UTC"}),
         "PrometheusSpotSchedule": ("sun", {"query": "up"}),
     }
+
+
+def test_pool_accepts_exactly_the_fields_of_a_group():
+    schema = json.loads((ROOT / "charts/homelab-pools/values.schema.json").read_text())
+    fields = schema["properties"]["groups"]["additionalProperties"]["properties"]
+    assert set(fields) == {"machines", *(field.alias for field in GroupSpec.model_fields.values())}
+    assert "bootSpacing" in render({"groups": {"rack": {"bootSpacing": "20s"}}}).stderr
 
 
 def test_machine_in_two_groups_is_rejected():

@@ -293,7 +293,6 @@ class SlotCondition(ConditionType):
     NODE_FEATURES_MISSING = "NodeFeaturesMissing", Polarity.NOTICE_IF_TRUE
     MAINTENANCE_BOOT_FAILED = "MaintenanceBootFailed", Polarity.PROBLEM_IF_TRUE
     MAINTENANCE_BLOCKED = "MaintenanceBlocked", Polarity.PROBLEM_IF_TRUE
-    CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer", Polarity.PROBLEM_IF_TRUE
     TOKEN_NOT_MOUNTED = "TokenNotMounted", Polarity.PROBLEM_IF_TRUE
     AGENT_NOT_READY = "AgentNotReady", Polarity.PROBLEM_IF_TRUE
 

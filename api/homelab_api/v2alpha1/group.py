@@ -138,8 +138,6 @@ class GroupSpec(Spec):
     """Minimum number of machines that Cluster Autoscaler keeps requested."""
     max_size: Size | None = None
     """Maximum number of machines that Cluster Autoscaler requests. Also limited by the number of usable slots."""
-    boot_spacing: Annotated[Duration | None, max_duration("10m")] = None
-    """Minimum time between two startups in the pool, at most 10m. By default, machines start simultaneously."""
     template: NodeTemplate | None = None
     """Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity` on slots."""
     drain: Drain = Field(default_factory=Drain)

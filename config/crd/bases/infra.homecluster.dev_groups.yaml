@@ -574,18 +574,6 @@ spec:
                 format: int64
                 minimum: 0
                 maximum: 10000
-              bootSpacing:
-                description: Minimum time between two startups in the pool, at most 10m. By default, machines start
-                  simultaneously.
-                x-kubernetes-int-or-string: true
-                maxLength: 32
-                x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
-                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
-                    'u').replace('d', 'ns')).getSeconds() <= 600
-                  message: 'not a duration of at most 10m: use the units s, m, h and d, such as 90s, 1h30m or 14d'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 10m: use the units
-                    s, m, h and d, such as 90s, 1h30m or 14d'''
               template:
                 description: Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity`
                   on slots.

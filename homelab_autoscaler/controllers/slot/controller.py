@@ -42,7 +42,6 @@ from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, ServerClock
-from homelab_autoscaler.runtime.controller.predicate import changed
 from homelab_autoscaler.slot.future_times import TOLERANCE
 
 if TYPE_CHECKING:
@@ -248,15 +247,12 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
     """Register the slot controller with the manager. Return the function that requests a reconcile."""
     identities = IdentityChangeTracker(deps.snapshots.identity_checker, deps.cached.slots_for_node)
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace
-    circuit_changed = changed(lambda slot: slot.spec.circuit)
     controller = (
         ControllerBuilder(manager, "slot")
         .for_(Node, namespace=namespace)
         .watches(Node, mappers.related_slots, namespace=namespace, in_informer_thread=True)
         .watches(Node, mappers.conflicting_slots, namespace=namespace, in_informer_thread=True)
-        .watches(Node, mappers.slots_on_same_circuit, circuit_changed, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.with_related(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
-        .watches(NodeClaim, deps.startup_throttle.slots_to_requeue, namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, partial(mappers.slots_affected_by_node, identities), in_informer_thread=True)
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
@@ -192,32 +193,18 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
 
 
 def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Operation) -> StepResult:
-    """Trigger the operation, and convert each possible outcome to a result.
-
-    Startups wait for the boot throttle in a queue. A slot that waits for anything else must leave that queue, or it
-    would hold up the slots behind it.
-    """
-    stays_in_queue = False
+    """Trigger the operation, and convert each possible outcome to a result."""
+    is_limited = operation is Operation.START_NODE and ctx.slot.spec.circuit is not None
     try:
-        needs_place = operation is Operation.START_NODE and ctx.job is None
-        if needs_place and (ctx.blocked is None or ctx.blocked.is_throttled):
-            wait = deps.startup_throttle.enqueue(ctx.snapshot)
-            if wait is not None and ctx.blocked is None:
-                del ctx.blocked  # Another worker has just queued an older claim, so evaluate the guards again.
-        if NodeFSM(ctx).trigger(operation):
-            stays_in_queue = True  # Until the cache shows the Job, so that other startups count this one.
-            return StepResult(monitor=True)
+        with deps.circuit_lock if is_limited else nullcontext():
+            if NodeFSM(ctx).trigger(operation):
+                return StepResult(monitor=True)
         assert ctx.blocked is not None
-        stays_in_queue = ctx.blocked.is_throttled
         return _handle_blocked(deps, ctx, operation, ctx.blocked)
     except RequeueError as wait:
-        stays_in_queue = not wait.conditions  # Only long waits report a condition. A brief wait keeps the place.
         return StepResult(wait.requeue_at, wait.conditions)
     except LockHeldError as error:
         return report_lock(deps, ctx.snapshot, error)
-    finally:
-        if not stays_in_queue:
-            deps.startup_throttle.dequeue(ctx.snapshot)
 
 
 def _handle_blocked(

@@ -50,7 +50,6 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.NODE_METADATA_SKIPPED,
     SlotCondition.NODE_CAPACITY_MISMATCH,
     SlotCondition.NODE_FEATURES_MISSING,
-    SlotCondition.CIRCUIT_LIMITS_DIFFER,
     SlotCondition.POWER_MISMATCH,
     SlotCondition.MAINTENANCE_BOOT_FAILED,
     SlotCondition.MAINTENANCE_BLOCKED,
@@ -126,7 +125,6 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     # It must not replace a NeedsHuman condition that reports another problem.
     if needs_human is not None and all(entry.type != needs_human.type for entry in changes):
         changes.append(needs_human)
-    changes += deps.startup_throttle.limit_mismatch_conditions(slot)
     power_conditions = (deps.power_status.current_condition(snapshot), power_mismatch_condition(slot))
     changes += [entry for entry in power_conditions if entry]
 

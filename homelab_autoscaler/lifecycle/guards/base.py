@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.lock import LockHeldError
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
     from homelab_autoscaler.phase import Operation
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict
@@ -151,8 +150,8 @@ class OperatorState(SourceState):
         """Return the error that acquiring the slot's lock would raise, or None."""
         return None
 
-    def throttle_wait(self, _snapshot: SlotSnapshot, _job: Job | None, /) -> ThrottleWait | None:
-        """Return why the boot throttle delays the startup, or None."""
+    def circuit_wait(self, _snapshot: SlotSnapshot, /) -> Condition | None:
+        """Return why the boot limit of the slot's circuit delays its startup, or None."""
         return None
 
     def cooldown_until(self, _job: Job, _now: datetime, /) -> datetime | None:

@@ -6,13 +6,16 @@ from copy import copy
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
-from homelab_api.v2alpha1 import Node
+from homelab_api import names
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.guards.base import DeniedJob, OperatorState
 from homelab_autoscaler.lifecycle.other_controllers import HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
+from homelab_autoscaler.lifecycle.startup.throttle import find_circuit_wait
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.device_conflicts import (
     devices_of_slot,
@@ -26,8 +29,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
-    from homelab_api.core import Job
-    from homelab_api.v2alpha1 import Group, NodeClaim
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
     from homelab_autoscaler.lifecycle.lock import LockHeldError, SlotLocks
@@ -37,8 +40,6 @@ if TYPE_CHECKING:
         SnapshotReader,
         UncachedSnapshotReader,
     )
-    from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
-    from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict, SlotsByDevice
@@ -57,7 +58,6 @@ class _Readers(Protocol):
     uncached_snapshots: UncachedSnapshotReader
     denied_jobs: dict[tuple[str, str], DeniedJob]
     locks: SlotLocks
-    startup_throttle: StartupThrottle
 
 
 class RunningOperatorState(OperatorState):
@@ -158,11 +158,17 @@ class RunningOperatorState(OperatorState):
         """Compare the lock with this process's identity and Lease."""
         return self._deps.locks.conflict(slot)
 
-    def throttle_wait(self, snapshot: SlotSnapshot, job: Job | None, /) -> ThrottleWait | None:
-        """Ask the boot throttle. Only the uncached check can delay a startup that already has a suspended Job."""
-        if self.uncached:
-            return self._deps.startup_throttle.check_uncached(snapshot)
-        return self._deps.startup_throttle.check(snapshot) if job is None else None
+    def circuit_wait(self, snapshot: SlotSnapshot, /) -> Condition | None:
+        """Count the boots on the slot's circuit."""
+        deps, cached, namespace = self._deps, self._deps.cached, self._namespace
+        if not self.uncached:
+            return find_circuit_wait(
+                snapshot, deps.settings, cached.jobs.list(), cached.claims.list(), cached.slots.list()
+            )
+        # List the Jobs first. If a Job finishes between the two lists, its claim shows the startup.
+        jobs = deps.client.list(Job, namespace, label_selector=f"{names.LABEL_JOB_TYPE}={names.JOB_TYPE_STARTUP}").items
+        claims, slots = deps.client.list(NodeClaim, namespace).items, deps.client.list(Node, namespace).items
+        return find_circuit_wait(snapshot, deps.settings, jobs, claims, slots)
 
     def cooldown_until(self, job: Job, now: datetime, /) -> datetime | None:
         """Look up the cached Jobs that used the same devices."""

@@ -99,6 +99,7 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
 
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
-    """Respect the boot limit of the electrical circuit and the pool's `bootSpacing`."""
-    wait = inputs.operator.throttle_wait(inputs.snapshot, inputs.job)
-    return replace(Blocked.from_condition(wait.condition, wait.until), is_throttled=True) if wait else None
+    """Respect the boot limit of the slot's electrical circuit."""
+    wait = inputs.operator.circuit_wait(inputs.snapshot) if inputs.snapshot.slot.spec.circuit else None
+    until = inputs.after(inputs.settings.retry_interval)
+    return replace(Blocked.from_condition(wait, until), is_throttled=True) if wait else None

@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
-from homelab_api.meta import format_duration, format_time
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
@@ -20,7 +20,7 @@ from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
-    from datetime import datetime, timedelta
+    from datetime import datetime
 
     from homelab_api.core import CoreNode
     from homelab_api.meta import Condition
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.slot.freeze import ActiveFreeze
     from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
+CIRCUIT_BUSY: Final = "CircuitBusy"
 STILL_REQUESTED: Final = "StillRequested"
 _CLAIM_CONDITION_TYPES: Final = {
     SlotCondition.JOB_FAILED.value: ClaimCondition.JOB_FAILED.value,
@@ -157,16 +158,7 @@ def circuit_busy(circuit: str, limit: int) -> Condition:
         f'waiting for another machine on circuit "{circuit}" to finish booting (spec.circuit.maxBooting is {limit}). '
         "The oldest claim boots next"
     )
-    return new_condition(SlotCondition.WAITING, True, "CircuitBusy", message)
-
-
-def boot_spacing(pool: str, spacing: timedelta) -> Condition:
-    """Return the condition for a startup that waits for the pool's `bootSpacing`."""
-    message = (
-        f"waiting because pool {pool} powers on one machine every {format_duration(spacing)} (bootSpacing). The oldest "
-        "claim boots next"
-    )
-    return new_condition(SlotCondition.WAITING, True, "BootSpacing", message)
+    return new_condition(SlotCondition.WAITING, True, CIRCUIT_BUSY, message)
 
 
 def job_name_taken(message: str) -> Condition:

@@ -63,7 +63,6 @@ from homelab_autoscaler.schedule.slot_schedule import (
     was_created_for,
 )
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
-from homelab_autoscaler.schedule.stagger import StartupStagger
 from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
@@ -112,7 +111,6 @@ class SlotBackend:
     ) -> None:
         self._deps = deps
         self._factory = ClaimFactory(deps.client, deps.clock, deps.settings, deps.cached.groups.get)
-        self._stagger = StartupStagger(deps.settings.start_spread)
         self._validate_slot = validate_slot
 
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
@@ -132,10 +130,6 @@ class SlotBackend:
         blocked = self._check_claimable(scheduled_machine, snapshot)
         if blocked is not None:
             return blocked
-        start_at = self._stagger.reserve(scheduled_machine.uid, now)
-        if start_at > now:
-            text = f"scheduled boots are staggered, and this one starts at {format_time(start_at)}"
-            return _waiting(MachineReason.SLOT_BUSY, text, start_at)
         request = schedule_request(scheduled_machine, snapshot)
         try:
             claim = self._factory.create(snapshot.slot, request, read_at=read_at)

@@ -4,7 +4,8 @@ import pytest
 from virtual.cluster import NAMESPACE
 from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, wait_until_off
 
-from homelab_api.v2alpha1 import Call, NodeReclaim
+from homelab_api.v2alpha1 import Call, Node, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.keep_off import KeepOff
 
 pytestmark = pytest.mark.exhaustive
@@ -59,9 +60,13 @@ def test_rollout_completes_when_the_second_machine_becomes_available(cluster, bl
 
 def test_first_machine_waits_for_throttled_boots(cluster):
     agent = sleeping_pool(cluster, "abc")
-    cluster.apply_group(bootSpacing="9m", maxSize=1)
+    cluster.apply_group(maxNodeProvisionTime="20m", maxSize=1)
+    for name in "abc":
+        cluster.client.patch(Node, name, NAMESPACE, MergePatch({"spec": {"circuit": {"name": "rack"}}}))
+        cluster.set_behaviour(name, boot_seconds=500.0)
     agent.set_image("v2")
-    assert_completes(cluster, agent, within=1800, a=1, b=1, c=1)
+    cluster.until("rolled out", agent.is_rolled_out, within=1800, step=5)
+    assert [boots(cluster, name) for name in "abc"] == [1, 1, 1]
 
 
 def test_machine_that_leaves_after_the_rollout_does_not_keep_the_other_on(cluster):

@@ -43,7 +43,7 @@ def create_replica_set(cluster, name="app", **spec):
 @pytest.mark.slow
 def test_upgrade_wakes_all_machines_and_releases_none_before_the_timeout_of_helm(cluster):
     agent = sleeping_pool(cluster, "ab", graceful=True)
-    cluster.apply_group(bootSpacing="1m", maxSize=1)
+    cluster.apply_group(maxSize=1)
     agent.set_image("v2")
     seconds = cluster.until("rolled out", agent.is_rolled_out, within=150)
     assert {claim.spec.requested_by for claim in cluster.claims() if claim.active} == {"DaemonSet lab/agent"}

@@ -13,10 +13,10 @@ from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim, Reason
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
-from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from kube_sandbox.kubelet.runtime import EXIT_CODE, RUN_SECONDS
@@ -166,7 +166,10 @@ def test_failed_boot_moves_on_to_another_machine(cluster):
 
 @pytest.mark.slow
 def test_claim_is_cancelled_if_pod_disappears_before_the_startup(cluster):
-    add_pool(cluster, "ab", bootSpacing="5m")
+    add_pool(cluster, "ab")
+    for name in "ab":
+        cluster.client.patch(Node, name, NAMESPACE, MergePatch({"spec": {"circuit": {"name": "rack"}}}))
+    cluster.set_behaviour("a", boot_seconds=300.0)
     add_pod(cluster, "first", cpu="4")
     cluster.run(5)
     add_pod(cluster, nodeSelector=ON_B)

@@ -5,10 +5,9 @@ Runs on virtual time, starting at 09:00 UTC. See docs/design/schedules.md.
 
 import json
 from datetime import timedelta
-from itertools import pairwise
 
 import pytest
-from virtual.cluster import START, VirtualCluster, run_sync
+from virtual.cluster import START, run_sync
 from virtual.request_hooks import RequestHook
 
 from homelab_api.core import CoreNode, Lease
@@ -17,7 +16,6 @@ from homelab_api.meta import format_time
 from homelab_api.names import ANNOTATION_SCALE_DOWN_DISABLED
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.settings import Settings
 
 pytestmark = pytest.mark.faults
 
@@ -169,22 +167,6 @@ def test_concurrently_added_finalizer_is_kept(cluster):
     cluster.run(30)
     assert hook.triggered
     assert sorted(cluster.scheduled_machine().metadata.finalizers) == sorted([foreign_finalizer, FINALIZER])
-
-
-@pytest.mark.exhaustive
-def test_scheduled_boots_are_staggered_by_start_spread():
-    with VirtualCluster(settings=Settings(start_spread=30)) as cluster:
-        cluster.start()
-        for name in ("a", "b", "c"):
-            cluster.add_machine(name)
-            cluster.apply_schedule(f"hours-{name}", name)
-        cluster.advance_to("09:05")
-        cluster.run(1)
-        waits = {condition_state(cluster, "MachineReady", f"hours-{name}") for name in ("a", "b", "c")}
-        assert ("False", "SlotBusy") in waits
-        cluster.run(70)
-        begun = sorted(claim.metadata.creation_timestamp for claim in cluster.claims())
-        assert [(later - sooner).total_seconds() for sooner, later in pairwise(begun)] == [30, 30]
 
 
 def test_operator_waits_while_five_spot_controller_leads_then_takes_over(workstation):

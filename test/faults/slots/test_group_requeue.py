@@ -44,7 +44,7 @@ def test_change_of_counters_requeues_no_slot(cluster):
 
 
 CHANGES = {
-    "spec": patch_group(spec={"bootSpacing": "5s"}),
+    "spec": patch_group(spec={"maxSize": 7}),
     "freeze": patch_group(metadata={"annotations": {Freeze.annotation: TIME}}),
     "deletion": lambda cluster: cluster.client.delete(Group, "pool", NAMESPACE),
     "ups": set_status(ups={"state": "OnBattery"}),
@@ -68,18 +68,3 @@ def test_slot_becomes_valid_when_older_slot_with_its_node_name_is_deleted(cluste
     cluster.client.delete(Node, "a", NAMESPACE)
     cluster.run(2)
     assert cluster.condition(cluster.slot("b"), "InvalidSlot") is None
-
-
-def test_boot_spacing_ends_when_earlier_startup_is_cancelled_before_its_command(cluster):
-    cluster.apply_group(bootSpacing="5m")
-    for name in "ab":
-        cluster.add_machine(name)
-    cluster.set_power_script("on", "a", image_missing=True)
-    first = cluster.create_claim("a")
-    cluster.run(2)
-    cluster.create_claim("b")
-    cluster.run(2)
-    assert cluster.condition(cluster.slot("b"), "Waiting").reason == "BootSpacing"
-    cluster.delete_claim(first)
-    cluster.run(30)
-    assert (cluster.commands("a"), cluster.commands("b")) == ([], ["on"])

@@ -160,7 +160,6 @@ FULL_OBJECTS = [
             node_labels={"example.com/rack": "1"},
             min_size=1,
             max_size=3,
-            boot_spacing=timedelta(seconds=20),
             template=NodeTemplate(
                 capacity={"cpu": "8"}, allocatable={"cpu": "7500m"}, labels={"disk": "nvme"}, taints=[TAINT]
             ),

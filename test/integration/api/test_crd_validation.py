@@ -209,7 +209,6 @@ INVALID_CASES = [
     (NODES, "w1", {"watts": {"idle": 90, "max": 60}}, "spec.watts", "watts.idle", "lower idle or raise max"),
     (NODES, "w1", {"circuit": {"name": "Garage 1"}}, "spec.circuit.name", '"Garage 1"', "lower-case"),
     (NODES, "w1", {"circuit": {"name": "g", "maxBooting": 0}}, "spec.circuit.maxBooting", "0", "greater than or equal"),
-    (GROUPS, "w1", {"bootSpacing": "11m"}, "spec.bootSpacing", '"11m"', "at most 10m"),
     (NODES, "w1", {"killIfCommands": [""]}, "spec.killIfCommands[0]", '""', "at least 1"),
     (CLAIMS, "c1", {"slotRef": {"name": "W1"}}, "spec.slotRef.name", '"W1"', "lower-case"),
     (CLAIMS, "c1", {"request": {"call": "manual", "group": "rack"}}, "spec.request.call", '"manual"', '"Manual"'),

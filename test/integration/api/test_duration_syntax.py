@@ -28,7 +28,7 @@ from homelab_autoscaler.web.controls.bodies import ClaimBody
 ROOT = Path(__file__).parents[3]
 NOW, YEAR = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=365)
 SECONDS = {"90s": 90, "10m": 600, "1h30m": 5400, "1d": 86400, ".5d": 43200, "1h0.5d": 46800, "60000000µs": 60}
-DURATION_NAME = re.compile(r"(?i)(timeout|duration|interval|period|delay|deadline|after|for|ttl|spacing|time)$")
+DURATION_NAME = re.compile(r"(?i)(timeout|duration|interval|period|delay|deadline|after|for|ttl|time)$")
 INPUTS = {
     "flags": lambda text: timedelta(seconds=parse_seconds("--timeout", text)),
     "--for and --until": lambda text: parse_future_time("--for", text, NOW, YEAR) - NOW,

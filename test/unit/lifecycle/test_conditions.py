@@ -1,7 +1,5 @@
 """The conditions that explain why a power operation has not started."""
 
-from datetime import timedelta
-
 import pytest
 from harness.builders import NOW
 
@@ -17,7 +15,6 @@ from homelab_autoscaler.lifecycle.status import conditions
         (conditions.earlier_shutdown_possible, "EarlierShutdownPossible", "2026-03-04T09:38:15Z"),
         (lambda _: conditions.predecessor_starting("boot-1"), "EarlierStartupRunning", "Job boot-1"),
         (lambda _: conditions.circuit_busy("garage", 2), "CircuitBusy", "maxBooting is 2"),
-        (lambda _: conditions.boot_spacing("rack", timedelta(seconds=90)), "BootSpacing", "1m30s"),
         (lambda _: conditions.job_name_taken("Job boot-1 exists"), "JobNameTaken", "Job boot-1 exists"),
         (lambda _: conditions.job_cannot_start("boot-1", "no image"), "JobCannotStart", "no image"),
         (lambda _: conditions.node_deletion_pending("finalizer disks"), "NodeBeingDeleted", "finalizer disks"),

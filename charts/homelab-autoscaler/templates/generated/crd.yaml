@@ -112,14 +112,6 @@ spec:
                 adoptRunningMachines:
                   description: 'Keep a machine on if it is already running when its slot is created. If false, it is powered off.'
                   type: boolean
-                bootSpacing:
-                  description: 'Minimum time between two startups in the pool, at most 10m. By default, machines start simultaneously.'
-                  maxLength: 32
-                  x-kubernetes-int-or-string: true
-                  x-kubernetes-validations:
-                    - message: 'not a duration of at most 10m: use the units s, m, h and d, such as 90s, 1h30m or 14d'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 10m: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
-                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 600'
                 drain:
                   default: {}
                   description: 'How a node is drained before its machine is powered off.'
