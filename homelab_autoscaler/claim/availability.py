@@ -164,7 +164,7 @@ def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
         is_offered = is_offered or bool(unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims))
     if inputs.group is None or not is_offered:
         return False
-    return _has_reusable_startup(inputs) or inputs.observation.gate_blocker is None
+    return _is_booting_for_any_source(inputs) or inputs.observation.gate_blocker is None
 
 
 def has_ended_during_boot(claim: NodeClaim) -> bool:
@@ -173,7 +173,7 @@ def has_ended_during_boot(claim: NodeClaim) -> bool:
     return is_booting and claim.deleting and end_reason(claim) in {Reason.EXPIRED, Reason.UNCLAIMED}
 
 
-def _has_reusable_startup(inputs: AvailabilityInput) -> bool:
+def _is_booting_for_any_source(inputs: AvailabilityInput) -> bool:
     """Return whether the machine is booting for a claim that any source may replace, and will then accept pods."""
     is_booting = any(claim.is_starting_up or has_ended_during_boot(claim) for claim in inputs.claims)
     is_offered = is_booting and Takeover(inputs.slot, inputs.claims).allows()
@@ -181,8 +181,8 @@ def _has_reusable_startup(inputs: AvailabilityInput) -> bool:
 
 
 def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
-    if _has_reusable_startup(inputs):
-        return  # A new claim reuses the startup and its Job.
+    if _is_booting_for_any_source(inputs):
+        return  # A new claim waits for that boot.
     observation = inputs.observation
     if observation.power is PowerState.ON:
         yield Obstacle(ObstacleKind.ON, "its machine is still on")

@@ -133,7 +133,7 @@ class ClaimStatusWriter:
         return patch_metadata(self._client, claim, {}, spec=spec)
 
     def extend_deadline(self, claim: NodeClaim, slot: Node, settings: Settings) -> None:
-        """Keep the deadline about one boot window in the future while the boot throttle delays the startup.
+        """Keep the deadline about one boot window in the future while the startup waits for another boot.
 
         The deadline may fall short by `deadline_slack`, and a new one is `idle_resync` later than necessary. With these
         margins, a write is needed only every few minutes.

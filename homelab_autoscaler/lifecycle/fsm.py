@@ -79,19 +79,6 @@ READY, SHUTTINGDOWN = MachineState.READY, MachineState.SHUTTINGDOWN
 
 # fmt: off
 TRANSITIONS: Final = (
-    # A superseded claim has already sent the power-on command, so the new claim reuses its startup.
-    TransitionSpec(
-        Operation.START_NODE, SHUTDOWN, STARTINGUP,
-        conditions=(guards_allow, startup.can_reuse_startup),
-        before=(
-            stop_orphaned_pods,
-            startup.reload_claim,
-            startup.lock_slot_and_record_pending_shutdown,
-            startup.add_claim_finalizer,
-            startup.record_reused_startup,
-        ),
-    ),
-    # A normal startup.
     TransitionSpec(
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow,),

@@ -26,6 +26,7 @@ from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.lifecycle.manual_power_on import failed_claim_name
 from homelab_autoscaler.lifecycle.shed_claims import record_for, request_for, restore_request
 from homelab_autoscaler.lifecycle.standing_request import resume_request
+from homelab_autoscaler.lifecycle.startup.earlier_boot import boot_deadline, was_superseded_during_boot
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
 
@@ -72,7 +73,7 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
         # Only the drain of a running machine is aborted by a handover. Any other shutdown has to end first.
         return restored if snapshot.is_running or not snapshot.shutdown_record.in_progress else None
     resumed = resume_request(snapshot, operator)
-    if _must_power_off(snapshot, resumed, has_manual_request=manual is not None):
+    if _must_power_off(snapshot, inputs.settings, resumed, has_manual_request=manual is not None):
         return None
     if manual is not None:
         inherited = {ANNOTATION_OUTSIDE_WINDOW, names.ANNOTATION_POOL_CLAIM}
@@ -154,13 +155,18 @@ def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: da
     return f"{requested}. It gets a new claim {when}as soon as it is up"
 
 
-def _must_power_off(snapshot: SlotSnapshot, resumed: ClaimRequest | None, *, has_manual_request: bool) -> bool:
+def _must_power_off(
+    snapshot: SlotSnapshot, settings: Settings, resumed: ClaimRequest | None, *, has_manual_request: bool
+) -> bool:
     """Return whether the way in which the last claim ended rules out a handover."""
     claim = snapshot.owning_claim
     # A command that may have been sent only delays the successor. See `successor_due_at`.
     if snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NONE, Taker.USER}:
         return True
-    if claim is None or claim.active or claim.status.reason is Reason.SUPERSEDED:
+    is_overdue = (
+        claim and was_superseded_during_boot(claim) and snapshot.now >= boot_deadline(claim, snapshot, settings)
+    )
+    if claim is None or claim.active or (claim.status.reason is Reason.SUPERSEDED and not is_overdue):
         return False
     if snapshot.is_running:
         return resumed is None and _is_failed_boot(snapshot, claim)

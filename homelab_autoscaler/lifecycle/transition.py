@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.startup.reuse import ReusableStartup
 
 
 class EndEvent(StrEnum):
@@ -88,7 +87,6 @@ class TransitionContext:
         claim: The latest version of the owning claim, or None.
         job: The operation's Job. It is set from the start if an interrupted transition left the Job suspended.
         job_may_exist: True until a check shows that the Job was never created.
-        reused_startup: The startup of a superseded claim that `claim` reuses, or None.
     """
 
     def __init__(
@@ -100,7 +98,6 @@ class TransitionContext:
         self.claim = (end and end.claim) or snapshot.owning_claim
         self.job = job
         self.job_may_exist = True
-        self.reused_startup: ReusableStartup | None = None
         self._end = end
 
     @cached_property

@@ -14,7 +14,7 @@ import structlog
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import Condition, format_duration, format_time
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
@@ -34,6 +34,7 @@ from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_req
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.intent import Intent, Release, expiry_intent
 from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
+from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
@@ -311,7 +312,9 @@ def _find_exceeded_startup_limit(
             f"`homelab-autoscaler claim {claim.slot_name}` to try again"
         )
         return Failure(Reason.ATTEMPT_LIMIT_EXCEEDED, message)
-    if is_past_deadline(claim, snapshot.now) and PausedTimers.read_active(claim, snapshot.now) is None:
+    boot_deadline = earlier_boot_deadline(snapshot, deps.settings) if snapshot.power is PowerState.OFF else None
+    is_overdue = is_past_deadline(claim, snapshot.now) or (boot_deadline is not None and snapshot.now >= boot_deadline)
+    if is_overdue and PausedTimers.read_active(claim, snapshot.now) is None:
         return _describe_missed_deadline(deps, snapshot, claim)
     return None
 

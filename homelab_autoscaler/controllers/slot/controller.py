@@ -41,6 +41,7 @@ from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
+from homelab_autoscaler.lifecycle.startup.cancel import cancel_obsolete_startup
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, ServerClock
 from homelab_autoscaler.slot.future_times import TOLERANCE
 
@@ -152,7 +153,7 @@ STAGES: Final = (
             # No operation is due until the previous one has ended and its end is recorded.
             resolve_stopped_job,  # Before `record_missing_shutdown_job`, which would count the Job as lost.
             operations.resume_suspended_jobs,
-            operations.cancel_obsolete_startup,
+            cancel_obsolete_startup,
             operations.record_finished_job,
             operations.uncount_inhibited_job,
             activity.end_force_after_boot,

@@ -31,10 +31,10 @@ from homelab_autoscaler.lifecycle.pause import (
 )
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
-from homelab_autoscaler.lifecycle.startup import already_on, reuse
+from homelab_autoscaler.lifecycle.startup import already_on
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
-from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
+from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, RequeueError, TransitionContext
 from homelab_autoscaler.phase import MachineState, Operation, next_event
@@ -92,14 +92,6 @@ def watch_unsuspended_job(deps: ControllerDependencies, snapshot: SlotSnapshot) 
         if not error.is_persistent:
             raise
         return CONTINUE
-
-
-def cancel_obsolete_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Delete the running startup Job of a claim that no longer wants its machine."""
-    canceller = StartupCanceller(deps.job_stopper, deps.locks, deps.pods, deps.unlaunched)
-    if canceller.step(snapshot):
-        return stop_and_requeue(deps, snapshot)
-    return StepResult(canceller.next_check_at(snapshot))
 
 
 def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -181,8 +173,8 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     if not needs_monitor(snapshot):
         return CONTINUE
     result = StepResult(requeue_at=rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
-    if (predecessor_job := reuse.running_predecessor_job(snapshot)) is not None:
-        result |= StepResult(conditions=(conditions.predecessor_starting(predecessor_job.name),))
+    if snapshot.unfinished_jobs() and (deadline := earlier_boot_deadline(snapshot, deps.settings)):
+        result |= StepResult(deadline, (conditions.earlier_startup_running(),))
     result |= _report_already_on_wait(deps, snapshot)
     if (snapshot.node or snapshot.is_running) and (problem := unusable_node_wait(snapshot)):
         result |= StepResult(conditions=(conditions.node_unusable(snapshot.node, problem),))

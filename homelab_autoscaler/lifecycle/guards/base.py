@@ -59,7 +59,7 @@ class Blocked:
         effect: What happens to work that has begun.
         condition_type: The slot condition that reports the block. None if the block is brief or reported elsewhere.
         warning: The reason of a warning event to publish, or "".
-        is_throttled: The startup waits for the boot throttle. That does not count towards the claim's deadline.
+        is_throttled: The startup waits for another boot. That does not count towards the claim's deadline.
         is_routine: The block is part of normal operation, so a Job that it delays gets no event.
         alternative: The `alternative` in the guard's row of the table. The guard itself does not set it.
     """

@@ -9,6 +9,7 @@ from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import may_power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
+from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.paused_timers import PausedTimers
@@ -96,6 +97,14 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
     return Blocked.without_condition(
         "NodeRenamed", f'the machine is already running as node "{other_name}"', Effect.DELAY, until
     )
+
+
+def earlier_boot(inputs: GuardInput) -> Blocked | None:
+    """Send no second power-on command during the boot that a superseded claim began."""
+    if earlier_boot_deadline(inputs.snapshot, inputs.settings) is None:
+        return None
+    until = inputs.after(inputs.settings.retry_interval)
+    return replace(Blocked.from_condition(conditions.earlier_startup_running(), until), is_throttled=True)
 
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:

@@ -64,6 +64,7 @@ GUARDS: Final = (
     Guard(startup.claim_not_admitted, STARTUP, stops_unsuspended_job=False),
     Guard(startup.schedule_closed, STARTUP),
     Guard(startup.node_renamed, STARTUP),
+    Guard(startup.earlier_boot, STARTUP, stops_unsuspended_job=False),
     Guard(hosts.host_not_ready, STARTUP, stops_unsuspended_job=False),
     Guard(shutdown.kept_on, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.KEEP_ON),
     Guard(shutdown.adoptable, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.ADOPT),

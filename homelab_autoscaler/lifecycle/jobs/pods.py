@@ -154,10 +154,6 @@ class JobPodInspector:
         last = max(failures, key=lambda event: str(event.last_timestamp or event.event_time or ""))
         return _mask_pod_name(last.message.removeprefix(_FAILED_CREATE_PREFIX), job.name)
 
-    def has_started_or_may_start(self, job: Job, now: datetime) -> bool:
-        """Return whether the unsuspended Job's script or driver has started or still has time to start."""
-        return now < job_timeout_start(job, now) + self.pod_timeout or any(map(_has_started, self._list_pods(job)))
-
     def is_waiting_after_check(self, job: Job, now: datetime) -> bool:
         """Return whether the Job's activity check has succeeded, and the next container is slow to start."""
         checks = (_container_status(pod, CHECK_CONTAINER) for pod in self._list_pods(job) if not _has_started(pod))

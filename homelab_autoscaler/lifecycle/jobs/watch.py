@@ -138,7 +138,7 @@ def _guard_message(operator: OperatorState, settings: Settings, snapshot: SlotSn
     is_startup = job_type(job) == names.JOB_TYPE_STARTUP
     claim = snapshot.owning_claim
     if is_startup and snapshot.extra_claims and not snapshot.is_reclaimed and snapshot.freeze is None:
-        return ""  # The newer claim is about to reuse this startup.
+        return ""  # The newer claim is about to wait for this startup.
     operation = Operation.START_NODE if is_startup else Operation.SHUTDOWN_NODE
     # The Job may have been created for an earlier claim. It serves the current one if that needs the same operation.
     inputs = GuardInput(operation, snapshot, settings, operator, claim.uid if claim else "", job)

@@ -23,6 +23,7 @@ from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.manual_power_on import kept_on_until
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import launch, readiness
+from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import reread
@@ -102,9 +103,12 @@ def _came_on_while_waiting(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
 
 
 def _has_replaced_claim(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine is still on for a claim that has yielded, for example to one created with kubectl."""
+    """Return whether the machine is still on for a claim that has yielded, or was replaced during its boot."""
     replaced = (other for other in snapshot.claims if other.status.reason is Reason.SUPERSEDED)
-    return any(other.committed and source_of(other).yields_to_users for other in replaced)
+    return any(
+        other.committed and (source_of(other).yields_to_users or was_superseded_during_boot(other))
+        for other in replaced
+    )
 
 
 def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:

@@ -4,8 +4,8 @@ Each startup records a pending shutdown on the slot, so that a cancelled startup
 record is cancelled too if it is certain that no power command was sent: no container of the Job ever ran, or the Job
 was never created. This evidence is kept in memory. After a restart, the command is assumed to have been sent.
 
-If a new claim has superseded the one that created the Job, the Job keeps running for the new claim (see `reuse`),
-unless the Job's container fails to start. See docs/design/crash-safety.md.
+If a new claim has superseded the one that created the Job, the Job keeps running while the new claim waits for that
+boot (see `earlier_boot`). See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -16,18 +16,12 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
-from homelab_autoscaler.lifecycle.startup import reuse
+from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
-    from homelab_api.core import Job
-    from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
-    from homelab_autoscaler.lifecycle.jobs.stopper import JobStopper
-    from homelab_autoscaler.lifecycle.lock import SlotLocks
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
@@ -36,77 +30,45 @@ _SlotKey = tuple[str, str]
 """A slot's (namespace, name)."""
 
 
-class StartupCanceller:
-    """Deletes obsolete startup Jobs, which are those of claims that were deleted or have ended.
+def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Delete the startup Jobs of claims that were deleted or have ended. Return True if the slot must wait.
 
-    Args:
-        stopper: Deletes Jobs and their pods.
-        locks: Releases the slot lock in the patch that cancels the pending shutdown.
-        pods: Shows whether a Job's container has started.
-        unlaunched: The startups that have no Job yet.
+    Raises:
+        ConflictError: The slot changed since it was read.
     """
+    claim = snapshot.owning_claim
+    # The claim whose startup is still needed, or "" if there is none. A released claim no longer counts.
+    current_claim_uid = claim.uid if claim is not None and claim.wants_machine else ""
+    is_awaited = snapshot.now < (earlier_boot_deadline(snapshot, deps.settings) or snapshot.now)
+    obsolete_jobs = [
+        job
+        for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)
+        if not is_awaited and not is_requested_by(job, current_claim_uid)
+    ]
+    for job in obsolete_jobs:
+        log.info("deleting startup Job of cancelled startup", slot=snapshot.slot.name, job=job.name)
+        deps.job_stopper.stop(snapshot, job)
+    return bool(obsolete_jobs) or _cancel_shutdown_if_job_never_created(deps, snapshot, current_claim_uid)
 
-    def __init__(
-        self, stopper: JobStopper, locks: SlotLocks, pods: JobPodInspector, unlaunched: UnlaunchedStartups
-    ) -> None:
-        self._stopper = stopper
-        self._slot_locks = locks
-        self._pods = pods
-        self._unlaunched = unlaunched
 
-    def step(self, snapshot: SlotSnapshot) -> bool:
-        """Cancel the slot's obsolete startups. Return True if the slot must wait for another reconcile.
+def _cancel_shutdown_if_job_never_created(deps: Dependencies, snapshot: SlotSnapshot, current_claim_uid: str) -> bool:
+    """Cancel the pending shutdown of an obsolete startup whose Job was never created.
 
-        Raises:
-            ConflictError: The slot changed since it was read.
-        """
-        claim = snapshot.owning_claim
-        # The claim whose startup is still needed, or "" if there is none. A released claim no longer counts.
-        current_claim_uid = claim.uid if claim is not None and claim.wants_machine else ""
-        job_to_keep = self._job_to_keep(snapshot)
-        obsolete_jobs = [
-            job
-            for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)
-            if job is not job_to_keep and not is_requested_by(job, current_claim_uid)
-        ]
-        for job in obsolete_jobs:
-            log.info("deleting startup Job of cancelled startup", slot=snapshot.slot.name, job=job.name)
-            self._stopper.stop(snapshot, job)
-        return bool(obsolete_jobs) or self._cancel_shutdown_if_job_never_created(snapshot, current_claim_uid)
-
-    def next_check_at(self, snapshot: SlotSnapshot) -> datetime | None:
-        """Return when to check whether a superseded claim's Job has started a container, or None."""
-        job = reuse.running_predecessor_job(snapshot)
-        if job is None:
-            return None
-        check_at = job_timeout_start(job, snapshot.now) + self._pods.pod_timeout
-        return check_at if snapshot.now < check_at else None
-
-    def _job_to_keep(self, snapshot: SlotSnapshot) -> Job | None:
-        """Return a superseded claim's Job if it may still power the machine on for the new claim."""
-        job = reuse.running_predecessor_job(snapshot)
-        if job is not None and self._pods.has_started_or_may_start(job, snapshot.now):
-            return job
-        return None
-
-    def _cancel_shutdown_if_job_never_created(self, snapshot: SlotSnapshot, current_claim_uid: str) -> bool:
-        """Cancel the pending shutdown of an obsolete startup whose Job was never created.
-
-        Returns:
-            True if the slot must wait, because it was just patched.
-        """
-        claim_uid = self._unlaunched.claim_uid(snapshot.key)
-        if not claim_uid or claim_uid == current_claim_uid:
-            return False
-        if any(is_requested_by(job, claim_uid) for job in snapshot.jobs):
-            return False
-        annotations = pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid)
-        if not annotations:
-            return False  # This claim has no pending shutdown that can be cancelled.
-        log.info("startup Job was never created, no shutdown needed", slot=snapshot.slot.name, claim=claim_uid)
-        self._slot_locks.release_and_annotate(snapshot.slot, annotations)
-        self._unlaunched.discard(snapshot.key)
-        return True
+    Returns:
+        True if the slot must wait, because it was just patched.
+    """
+    claim_uid = deps.unlaunched.claim_uid(snapshot.key)
+    if not claim_uid or claim_uid == current_claim_uid:
+        return False
+    if any(is_requested_by(job, claim_uid) for job in snapshot.jobs):
+        return False
+    annotations = pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid)
+    if not annotations:
+        return False  # This claim has no pending shutdown that can be cancelled.
+    log.info("startup Job was never created, no shutdown needed", slot=snapshot.slot.name, claim=claim_uid)
+    deps.locks.release_and_annotate(snapshot.slot, annotations)
+    deps.unlaunched.discard(snapshot.key)
+    return True
 
 
 class UnlaunchedStartups:
@@ -131,7 +93,7 @@ class UnlaunchedStartups:
             self._claim_uids.pop(slot_key, None)
 
     def awaits_cancellation(self, snapshot: SlotSnapshot, claim_uid: str) -> bool:
-        """Return whether `StartupCanceller` is about to cancel the pending shutdown of this ended claim."""
+        """Return whether `cancel_obsolete_startup` is about to cancel the pending shutdown of this ended claim."""
         is_tracked = self.claim_uid(snapshot.key) == claim_uid
         return is_tracked and bool(pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid))
 

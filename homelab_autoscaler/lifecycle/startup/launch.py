@@ -12,9 +12,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.conditions import new_condition
-from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, PowerState, Reason
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
@@ -25,7 +23,6 @@ from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_u
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.missing_kubelet import must_keep_relay_on
 from homelab_autoscaler.lifecycle.node.memory import remember_node
-from homelab_autoscaler.lifecycle.startup import reuse
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
@@ -39,24 +36,6 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-
-
-def can_reuse_startup(ctx: TransitionContext) -> bool:
-    """Return whether the claim can continue the startup of an earlier claim that it replaced. See `reuse`.
-
-    This reads from the API server, and stores that startup in `ctx.reused_startup` for the callbacks that follow.
-
-    Raises:
-        RequeueError: That claim's Job is still running.
-    """
-    deps, snapshot = ctx.deps, ctx.snapshot
-    if not reuse.has_predecessor_job(snapshot):
-        return False
-    uncached = deps.uncached_snapshots.read(*snapshot.key)
-    if uncached is None or reuse.running_predecessor_job(uncached) is not None:
-        raise RequeueError(deps.after_requeue_delay(snapshot.now))
-    ctx.reused_startup = reuse.find_reusable_startup(uncached, deps.settings)
-    return ctx.reused_startup is not None
 
 
 def reload_claim(ctx: TransitionContext) -> None:
@@ -103,8 +82,6 @@ def check_job_name(ctx: TransitionContext) -> None:
 def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
     """Write the lock, the pending shutdown, the power-on record and the slot's finalizer in one patch."""
     deps, snapshot = ctx.deps, ctx.snapshot
-    if ctx.reused_startup is not None:
-        deps.unlaunched.discard(snapshot.key)  # The reused Job has sent a power command.
     # This is empty if an earlier try has already recorded the pending shutdown.
     new_annotation = pending_shutdown.pending_annotation(ctx.slot, ctx.claim_uid, snapshot.now)
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
@@ -179,35 +156,6 @@ def record_power_request(ctx: TransitionContext) -> None:
     """Record on the claim that its Job was unsuspended. A claim gets at most one power-on command."""
     message = power_requested_message(ctx.require_job().name, ctx.slot.name)
     ctx.deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=True)
-
-
-def record_reused_startup(ctx: TransitionContext) -> None:
-    """Move the claim to `booting` with the superseded claim's Job.
-
-    A crash before this write leaves the claim pending. The next reconcile reuses the Job again, or launches a new
-    startup if the Node should have registered by then.
-    """
-    claim_status = ctx.deps.claim_status
-    claim = ctx.require_claim()
-    reused = ctx.reused_startup
-    assert reused is not None
-    message = power_requested_message(reused.job.name, ctx.slot.name)
-    message += f" (reused from the superseded claim {reused.claim.name})"
-    node_name = ctx.slot.spec.kubernetes_node_name
-    if claim.phase is ClaimPhase.PENDING:
-        claim_status.transition(
-            claim,
-            ClaimPhase.BOOTING,
-            Reason.STARTUP_JOB_CREATED,
-            message,
-            conditions=[new_condition(ClaimCondition.MACHINE_COMMITTED, True, "PowerRequested", message)],
-            jobName=reused.job.name,
-            nodeName=node_name,
-            powerRequestedAt=format_time(reused.requested_at),
-        )
-    else:  # The claim is already `booting`, but its own startup was rolled back.
-        claim = claim_status.record_startup_retry(claim, reused.job.name, node_name)
-        claim_status.set_machine_committed(claim, message, power_requested=True, at=reused.requested_at)
 
 
 def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:

@@ -24,11 +24,10 @@ from homelab_autoscaler.lifecycle.guards.base import DeniedJob
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
-from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
-from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness, reuse
+from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import Operation
@@ -52,10 +51,11 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     group = snapshot.group
     if group is None:  # The readiness gate needs the Group's settings, so wait for the Group.
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    predecessor_job = reuse.running_predecessor_job(snapshot)
-    if predecessor_job is not None:
-        _stop_packets(deps, snapshot, predecessor_job)
-        return _wait_for_predecessor(deps, snapshot, predecessor_job)
+    for other in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP):
+        if not is_requested_by(other, claim.uid):  # The Job of a superseded claim. See `earlier_boot`.
+            deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
+            _stop_packets(deps, snapshot, other)
+            return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     job = _find_job(snapshot, claim)
     if job is not None and not job.suspended and claim.status.power_requested_at is None:
         # The Job was unsuspended, but the claim does not show it yet, for example because of a crash.
@@ -87,7 +87,7 @@ def fails_at(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings) -> da
 
 def _find_job(snapshot: SlotSnapshot, claim: NodeClaim) -> Job | None:
     jobs = (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP)
-    return next((job for job in jobs if _belongs_to_claim(job, claim)), None)
+    return next((job for job in jobs if is_requested_by(job, claim.uid)), None)
 
 
 def check_finished_job(
@@ -156,10 +156,6 @@ def _gate_start(snapshot: SlotSnapshot, claim: NodeClaim, job: Job | None) -> Ga
     ended_at = job_ended_at(job) or snapshot.now
     # The node has a limited time to register, which counts from the power request. Use the best known time for it.
     requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended_at
-    if not is_requested_by(job, claim.uid) and claim.status.started_at is not None:
-        # The Job belonged to a superseded claim. Do not let the time before this claim count towards its timeouts.
-        ended_at = max(ended_at, claim.status.started_at)
-        requested_at = max(requested_at, claim.status.started_at)
     return GateStart(at=ended_at, power_requested_at=requested_at)
 
 
@@ -177,8 +173,6 @@ def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeC
     """
     name = claim.status.job_name
     requested_at = claim.status.power_requested_at
-    if name != startup_job_name(claim.name, claim.uid):
-        return claim  # The Job belonged to a superseded claim, and had succeeded before this claim reused it.
     already_reported = claim.condition(ClaimCondition.JOB_LOST) is not None
     job_ttl = timedelta(seconds=snapshot.slot.spec.startup_job_ttl)
     is_past_ttl = requested_at is not None and snapshot.now >= requested_at + job_ttl
@@ -190,21 +184,6 @@ def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeC
     message = f"Job {name} was deleted before the operator saw its result"
     deps.recorder.event(claim, "Warning", events.JOB_DELETED, message)
     return deps.claim_status.set_conditions(claim, job_lost_condition(events.JOB_DELETED, message))
-
-
-def _wait_for_predecessor(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> datetime:
-    """Wait for the superseded claim's startup Job, which powers on the same machine.
-
-    The Job controller normally enforces the Job's deadline. If it has not done so one poll interval later, the Job
-    is deleted here.
-    """
-    deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
-    timeout = deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout)
-    started_at = timeout_start(snapshot, job_timeout_start(job, snapshot.now))
-    deadline = started_at + timedelta(seconds=timeout + deps.settings.monitor_poll)
-    if snapshot.now >= deadline:
-        deps.jobs.delete(job)
-    return max(deadline, deps.after_requeue_delay(snapshot.now))
 
 
 def _wait_for_job(
@@ -249,10 +228,9 @@ def _stop_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
 
 
 def _is_only_sending(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
-    """Return False if an `after` container must run, a new claim needs the Job's result, or a rollback is possible."""
-    power, claim = snapshot.slot.spec.power, snapshot.owning_claim
-    has_after = power and power.startup and power.startup.after
-    return not has_after and claim is not None and is_requested_by(job, claim.uid) and deps.pods.has_command_begun(job)
+    """Return False if an `after` container must run, or a rollback is possible."""
+    power = snapshot.slot.spec.power
+    return not (power and power.startup and power.startup.after) and deps.pods.has_command_begun(job)
 
 
 def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:
@@ -304,13 +282,6 @@ def job_lost_condition(reason: str, message: str) -> Condition:
     """Return the `JobLost` condition for a claim whose startup continues without its Job."""
     outlook = "The operator waits for the node to become ready, at most until the claim's deadline"
     return new_condition(ClaimCondition.JOB_LOST, True, reason, f"{message}. {outlook}")
-
-
-def _belongs_to_claim(job: Job, claim: NodeClaim) -> bool:
-    """Return whether the Job was created for the claim or is reused by it."""
-    return is_requested_by(job, claim.uid) or (
-        job.name == claim.status.job_name and claim.status.power_requested_at is not None
-    )
 
 
 # Callbacks of the state machine

@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.deadlines import stuck_timeout
+from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.job_identity import job_slot_name, job_type
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -60,7 +62,9 @@ def _is_active_startup(job: Job, now: datetime, settings: Settings) -> bool:
 
 def _is_booting(claim: NodeClaim, slot: Node, now: datetime, settings: Settings) -> bool:
     has_startup = claim.wants_machine and claim.phase is ClaimPhase.BOOTING and bool(claim.status.job_name)
-    return has_startup and now < (claim.status.started_at or now) + stuck_timeout(claim, slot, settings)
+    record = PendingShutdown.read(slot) if claim.committed and was_superseded_during_boot(claim) else None
+    is_awaited = record is not None and record.is_pending
+    return (has_startup or is_awaited) and now < (claim.status.started_at or now) + stuck_timeout(claim, slot, settings)
 
 
 def _is_waiting(claim: NodeClaim, slot: Node) -> bool:

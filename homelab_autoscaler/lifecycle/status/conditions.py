@@ -144,11 +144,9 @@ def startup_paused(node_name: str) -> Condition:
     return new_condition(SlotCondition.STARTUP_PAUSED, True, "NodeCordoned", message)
 
 
-def predecessor_starting(job_name: str) -> Condition:
-    """Return the condition for a claim that waits for the startup Job of the claim that it superseded."""
-    message = (
-        f"waiting for startup Job {job_name} of the previous claim. If that Job succeeds, no second power-on is needed"
-    )
+def earlier_startup_running() -> Condition:
+    """Return the condition for a claim that waits for the boot of a claim that it superseded."""
+    message = "waiting for the boot that an earlier claim began, so that no second power-on is needed"
     return new_condition(SlotCondition.WAITING, True, "EarlierStartupRunning", message)
 
 

@@ -207,7 +207,7 @@ def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(clu
 
 @pytest.mark.exhaustive
 def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
-    cluster.add_machine(join_refused=True)
+    cluster.add_machine()
     old = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     cluster.run(2)

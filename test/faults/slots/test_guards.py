@@ -307,6 +307,15 @@ def check_node_renamed(cluster, operation):
     assert len(created_jobs(cluster, operation)) == 1, "only the Job of the first claim"
 
 
+def check_earlier_boot(cluster, operation):
+    cluster.add_machine()
+    cluster.create_claim()
+    cluster.run(3)
+    cluster.create_manual_claim("newer")
+    cluster.run(5)
+    assert len(created_jobs(cluster, operation)) == 1, "only the Job of the first claim"
+
+
 def check_startup_throttled(cluster, operation):
     """Only one of two machines starts on a circuit that allows one boot at a time."""
     for name in "ab":
@@ -663,6 +672,7 @@ SCENARIOS = {
     startup_guards.claim_not_admitted: check_claim_not_admitted,
     startup_guards.schedule_closed: check_schedule_closed,
     startup_guards.node_renamed: check_node_renamed,
+    startup_guards.earlier_boot: check_earlier_boot,
     startup_guards.startup_throttled: check_startup_throttled,
     shutdown_guards.still_requested: check_still_requested,
     shutdown_guards.adoptable: check_adoptable,

@@ -81,17 +81,6 @@ def claim_powers_machine_on(cluster):
     assert is_locked(cluster)
 
 
-def newer_claim_reuses_startup(cluster):
-    cluster.add_machine(boot_seconds=10)
-    cluster.create_claim()
-    cluster.run(3)
-    (job,) = cluster.jobs()
-    newer = cluster.create_manual_claim("newer")
-    cluster.run(4)
-    assert cluster.refetch(newer).status.job_name == job.name
-    assert cluster.commands() == ["on"]
-
-
 def usable_node_makes_claim_ready(cluster):
     ready_claim(cluster)
     assert not is_locked(cluster)
@@ -199,7 +188,6 @@ def shutdown_job_is_deleted(cluster):
 
 
 SCENARIOS = {
-    "StartNode shutdown guards_allow can_reuse_startup": newer_claim_reuses_startup,
     "StartNode shutdown guards_allow": claim_powers_machine_on,
     "JobCompleted startingup gate_passed": usable_node_makes_claim_ready,
     "JobCompleted startingup claim_released": startup_job_ends_after_claim_was_deleted,

@@ -7,7 +7,6 @@ import pytest
 from virtual.queries import job_commands
 
 from homelab_api.core import CoreNode
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
@@ -163,18 +162,3 @@ def test_claim_keeps_its_time_through_weeks_of_pause(cluster, pause):
     remaining = cluster.refetch(claim).spec.deadline_at - cluster.operator.clock.now()
     assert remaining.total_seconds() == pytest.approx(cluster.settings.boot_window(), abs=3)
     assert cluster.phase(claim) == "booting"
-
-
-@pytest.mark.exhaustive
-def test_freeze_keeps_overdue_startup_job_of_superseded_claim(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", seconds=2000)
-    first = cluster.create_claim()
-    cluster.run(10)
-    cluster.create_manual_claim("newer")
-    until = format_time(cluster.time.now() + timedelta(hours=1))
-    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: until})
-    cluster.run(5)
-    skip_ahead(cluster, minutes=10)
-    cluster.run(5)
-    assert [job.name for job in cluster.jobs() if not job.deleting] == [f"{first.name}-startup"]

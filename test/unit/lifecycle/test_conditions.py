@@ -13,7 +13,7 @@ from homelab_autoscaler.lifecycle.status import conditions
         (conditions.return_grace, "ReturnGrace", "2026-03-04T09:38:15Z"),
         (lambda until: conditions.never_used("m", until), "NeverClaimed", "2026-03-04T09:38:15Z"),
         (conditions.earlier_shutdown_possible, "EarlierShutdownPossible", "2026-03-04T09:38:15Z"),
-        (lambda _: conditions.predecessor_starting("boot-1"), "EarlierStartupRunning", "Job boot-1"),
+        (lambda _: conditions.earlier_startup_running(), "EarlierStartupRunning", "an earlier claim"),
         (lambda _: conditions.circuit_busy("garage", 2), "CircuitBusy", "maxBooting is 2"),
         (lambda _: conditions.job_name_taken("Job boot-1 exists"), "JobNameTaken", "Job boot-1 exists"),
         (lambda _: conditions.job_cannot_start("boot-1", "no image"), "JobCannotStart", "no image"),

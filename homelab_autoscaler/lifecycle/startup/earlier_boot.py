@@ -1,0 +1,46 @@
+"""Makes a claim wait for the boot that a superseded claim began, instead of sending a second power-on command.
+
+If the machine comes up, the claim takes it like any running machine (see `already_on`). If it does not within the boot
+window, a harmless startup is repeated. Any other could toggle the power, so the claim fails and a shutdown follows.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.v2alpha1 import Reason
+from homelab_autoscaler.claim.deadlines import boot_window
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+
+def was_superseded_during_boot(claim: NodeClaim) -> bool:
+    """Return whether the claim was superseded after it got a startup Job and before it became ready."""
+    return claim.status.reason is Reason.SUPERSEDED and bool(claim.status.job_name) and claim.status.ready_at is None
+
+
+def boot_deadline(claim: NodeClaim, snapshot: SlotSnapshot, settings: Settings) -> datetime:
+    """Return when the boot of a claim that `was_superseded_during_boot` counts as failed."""
+    return (claim.status.started_at or snapshot.now) + boot_window(claim, snapshot.slot, settings)
+
+
+def earlier_boot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
+    """Return the deadline of the boot that the owning claim waits for, which may have passed. None if there is none."""
+    claim, now, record = snapshot.owning_claim, snapshot.now, PendingShutdown.read(snapshot.slot)
+    superseded = filter(was_superseded_during_boot, snapshot.claims)
+    earlier = max(superseded, key=lambda other: other.status.started_at or now, default=None)
+    if earlier is None or claim is None or not claim.is_starting_up or claim.status.power_requested_at:
+        return None
+    if record is None or not record.is_pending or (record.claim_uid == claim.uid and not record.carried_over):
+        return None  # The earlier Job never ran, or a shutdown has followed.
+    deadline = boot_deadline(earlier, snapshot, settings)
+    has_job = any(job.name == earlier.status.job_name and not job.failed for job in snapshot.jobs)
+    should_repeat = has_harmless_startup(snapshot.slot) and (now >= deadline or not has_job)
+    return None if should_repeat or (claim.metadata.creation_timestamp or now) >= deadline else deadline

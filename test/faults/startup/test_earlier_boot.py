@@ -1,0 +1,98 @@
+"""A newer claim waits for the boot of the claim that it supersedes, without a second power-on."""
+
+import pytest
+from virtual.drivers import redfish_slot_spec
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook
+
+from homelab_api.core import Job
+
+pytestmark = pytest.mark.faults
+
+
+def supersede_during_boot(cluster, script=None, **machine):
+    cluster.add_machine(**{"boot_seconds": 20} | machine)
+    cluster.set_power_script("on", "m", **script or {})
+    cluster.create_claim()
+    cluster.run(3)
+    return cluster.create_manual_claim("newer")
+
+
+@pytest.mark.parametrize("script", [{}, {"seconds": 30}, {"seconds": 5, "code": 1}], ids=["done", "running", "failing"])
+def test_newer_claim_gets_the_machine_across_a_restart_and_powers_it_off_later(cluster, script):
+    claim = supersede_during_boot(cluster, script)
+    cluster.run(1)
+    cluster.restart()
+    cluster.run(5)
+    assert cluster.condition(cluster.refetch(claim), "Waiting").reason == "EarlierStartupRunning"
+    assert len(cluster.jobs()) == 1
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster), step=5)
+    assert cluster.commands() == ["on", "off"]
+
+
+def test_job_that_is_missing_from_the_cache_is_not_repeated(cluster):
+    cluster.operator.paused_kinds.add(Job)
+    claim = supersede_during_boot(cluster, {"seconds": 14})
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("script", [{}, {"seconds": 2000}])
+def test_claim_fails_with_the_boot_instead_of_repeating_a_script(cluster, script):
+    claim = supersede_during_boot(cluster, script, never_boots=True)
+    cluster.run(720)
+    assert (cluster.phase(claim), cluster.commands()) == ("pending", ["on"])
+    cluster.run(330)
+    assert (cluster.reason(claim), cluster.commands()[:2]) == ("DeadlineExceeded", ["on", "off"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("code", "seconds"), [(1, 5), (0, 600)])
+def test_harmless_startup_is_repeated_when_its_job_has_failed_or_expired(cluster, code, seconds):
+    script = {"seconds": 5, "code": code, "commands_sent": 0}
+    claim = supersede_during_boot(cluster, script, slot=redfish_slot_spec("m"))
+    cluster.set_power_script("on", "m")
+    assert cluster.until("booting", lambda: cluster.phase(claim) == "booting", step=5) == pytest.approx(seconds, abs=20)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+def test_script_is_not_repeated_if_the_node_loses_its_heartbeat_at_the_gate(cluster):
+    claim = supersede_during_boot(cluster, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
+    cluster.until("committed", lambda: cluster.refetch(claim).committed)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(90)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.set_taints()
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=90)
+    assert cluster.commands() == ["on"]
+
+
+def test_newer_claim_does_not_wait_for_a_job_that_was_never_unsuspended(cluster):
+    cluster.add_machine(boot_seconds=5)
+    cluster.kill_operator()
+    cluster.create_claim()
+    cluster.run(2)
+    cluster.start()
+    RequestHook(cluster, lambda _, __, body: b'"booting"' in body, action=lambda: cluster.create_manual_claim("newer"))
+    cluster.run(30)
+    assert ({claim.phase for claim in cluster.claims()}, cluster.commands()) == ({"failed", "ready"}, ["on"])
+
+
+def test_deleting_the_waiting_claim_powers_the_machine_off(cluster):
+    claim = supersede_during_boot(cluster, {"seconds": 30})
+    cluster.run(2)
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=200, step=5)
+
+
+def test_boot_of_a_superseded_claim_counts_on_its_circuit(cluster):
+    circuit = {"circuit": {"name": "garage"}}
+    supersede_during_boot(cluster, slot=circuit)
+    cluster.add_machine("n", slot=circuit)
+    cluster.create_claim("n")
+    assert cluster.until("n boots", lambda: cluster.commands("n"), within=40) > 15
