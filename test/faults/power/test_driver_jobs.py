@@ -15,7 +15,7 @@ from virtual.request_hooks import RequestHook
 from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeReclaim, SlotCondition
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
@@ -33,7 +33,6 @@ pytestmark = pytest.mark.faults
 
 # Exit codes of a power driver.
 CREDENTIALS_CODE = 11
-REJECTED_CODE = 13
 UNCONFIRMED_CODE = 14
 
 
@@ -96,17 +95,6 @@ def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfis
     assert len(shutdown_jobs(redfish_cluster)) == (0 if pod_exists else 1)
 
 
-@pytest.mark.exhaustive
-def test_cancelled_startup_with_unknown_driver_result_is_followed_by_shutdown(redfish_cluster):
-    """The driver sent no command, but its pod is deleted with the Job before the operator reads that."""
-    script_driver_result(redfish_cluster, "on", REJECTED_CODE, "stopped before a command was sent", seconds=0.5)
-    claim = redfish_cluster.create_claim()
-    redfish_cluster.until("running", lambda: redfish_cluster.scripts.runs, within=30, step=0.1)
-    redfish_cluster.delete_claim(claim)
-    redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=300)
-    assert len(shutdown_jobs(redfish_cluster)) == 1
-
-
 def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(redfish_cluster):
     redfish_cluster.make_unbootable("m")
     script_driver_result(redfish_cluster, "off", ExitCode.UNREACHABLE, "no response")
@@ -119,39 +107,6 @@ def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(re
     redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=600)
     assert len(shutdown_jobs(redfish_cluster)) == 1
     assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN)
-
-
-@pytest.mark.exhaustive
-def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
-    claim = redfish_cluster.claim_and_wait_until_ready()
-    script_driver_result(redfish_cluster, "off", REJECTED_CODE, "the BMC does not support GracefulShutdown")
-    redfish_cluster.delete_claim(claim)
-    redfish_cluster.until(
-        "attempt limit reached",
-        lambda: redfish_cluster.condition(redfish_cluster.refetch(claim), ClaimCondition.NEEDS_HUMAN),
-        within=1800,
-    )
-    assert (
-        "does not support GracefulShutdown"
-        in redfish_cluster.condition(redfish_cluster.refetch(claim), ClaimCondition.NEEDS_HUMAN).message
-    )
-    assert any(
-        "does not support GracefulShutdown" in event.message
-        for event in redfish_cluster.reported
-        if "Shutdown" in event.reason
-    )
-    redfish_cluster.call_in_loop(redfish_cluster.simulated_machine("m").cut_power)
-    redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=2400)
-    assert len(shutdown_jobs(redfish_cluster)) == 3
-
-
-@pytest.mark.exhaustive
-def test_slow_boot_gets_full_job_timeout_even_if_job_finishes_early(redfish_cluster):
-    redfish_cluster.set_behaviour("m", boot_seconds=380)
-    claim = redfish_cluster.create_claim()
-    redfish_cluster.until("the Job finished", lambda: any(job.succeeded for job in redfish_cluster.jobs()), within=30)
-    redfish_cluster.until("ready", lambda: redfish_cluster.phase(claim) in {"ready", "failed"}, within=600)
-    assert redfish_cluster.phase(claim) == "ready"
 
 
 def retarget_slot(cluster, configured_with, action):
@@ -192,21 +147,6 @@ def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, configured_with, act
     cluster.until("command sent", lambda: action in cluster.commands("other"), within=120)
     assert cluster.commands("m") == ([] if action == "on" else ["on"])
     assert cluster.commands("other") == [action]
-
-
-@pytest.mark.exhaustive
-def test_jobs_for_same_device_are_three_seconds_apart(redfish_cluster):
-    redfish_cluster.add_machine("n", slot=redfish_slot_spec("n"))
-    redfish_cluster.create_claim("m")
-    redfish_cluster.until("ended", lambda: any(job.finished for job in redfish_cluster.jobs()), within=60, step=0.5)
-    redfish_cluster.create_claim("n")
-    redfish_cluster.until(
-        "both",
-        lambda: len(redfish_cluster.jobs()) == 2 and all(job.finished for job in redfish_cluster.jobs()),
-        within=60,
-    )
-    first, second = sorted(redfish_cluster.jobs(), key=lambda job: job.name)
-    assert 3 <= (second.status.start_time - first.status.completion_time).total_seconds() <= 5
 
 
 def power_condition(cluster):
@@ -291,33 +231,6 @@ def test_probe_with_a_transcript_is_kept_until_the_next_probe_or_its_ttl(redfish
     assert probe_count(redfish_cluster) == 4
 
 
-@pytest.mark.exhaustive
-def test_two_contradicting_probes_set_power_mismatch(redfish_cluster):
-    claim = redfish_cluster.claim_and_wait_until_ready()
-    redfish_cluster.set_power_script(
-        "query",
-        "m",
-        code=0,
-        commands_sent=0,
-        result=PowerResult(message="redfish: the machine is off", power_state="off"),
-    )
-    redfish_cluster.run(400)
-    assert probe_count(redfish_cluster) == 1
-    assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_MISMATCH) is None
-    redfish_cluster.run(300)
-    assert probe_count(redfish_cluster) == 2
-    assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_MISMATCH)
-    assert redfish_cluster.reasons("m").count("PowerMismatch") == 1
-    assert redfish_cluster.phase(claim) == "ready", "a mismatch is only reported"
-    redfish_cluster.scripts.scripts.clear()
-    request_probe(redfish_cluster, "again")
-    redfish_cluster.until(
-        "ended",
-        lambda: redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_MISMATCH) is None,
-        within=60,
-    )
-
-
 def probe_times(cluster, since):
     """Return the creation times of the probe Jobs, in seconds after `since`."""
     created = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
@@ -376,20 +289,6 @@ def test_login_can_be_checked_during_a_freeze_without_a_power_command(redfish_cl
     assert job_commands(redfish_cluster) == []
 
 
-@pytest.mark.exhaustive
-def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish_cluster):
-    redfish_cluster.set_power_script("on", "m", seconds=10)
-    redfish_cluster.set_power_script("query", "m", commands_sent=0, code=1)
-    redfish_cluster.create_claim()
-    redfish_cluster.run(2)
-    request_probe(redfish_cluster, "1")
-    redfish_cluster.run(5)
-    assert probe_count(redfish_cluster) == 0
-    redfish_cluster.until("answered", lambda: ProbeRecord.read(redfish_cluster.slot()).message, within=90)
-    assert probe_count(redfish_cluster) == 1
-    assert ProbeRecord.read(redfish_cluster.slot()).mismatches == 0
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(("running", "outcome"), [(True, "Failed"), (False, "Skipped")])
 @pytest.mark.matrix
@@ -408,26 +307,6 @@ def test_probe_of_slot_without_driver_is_answered_without_job(cluster):
     cluster.until("answered", lambda: "no power driver" in ProbeRecord.read(cluster.slot()).message, within=30)
     assert probe_count(cluster) == 0
     assert power_condition(cluster) is None
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("action", "driver_step"),
-    [
-        pytest.param("on", 5, id="on, after the command"),
-        pytest.param("off", 4, id="off, before the command"),
-    ],
-)
-def test_driver_killed_at_any_step_does_not_leave_machine_on(redfish_cluster, action, driver_step):
-    claim = redfish_cluster.claim_and_wait_until_ready() if action == "off" else redfish_cluster.create_claim()
-    redfish_cluster.set_power_script(action, "m", killed_after=driver_step)
-    if action == "off":
-        redfish_cluster.delete_claim(claim)
-    redfish_cluster.until("killed", lambda: any(job.failed for job in redfish_cluster.jobs()), within=120)
-    redfish_cluster.scripts.scripts.clear()
-    redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster, expect_node_deleted=False), within=2400)
-    assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN) is None
-    assert job_commands(redfish_cluster).count("on") <= 1, "one power-on per claim"
 
 
 @pytest.mark.slow

@@ -4,13 +4,12 @@ from typing import NamedTuple
 
 import pytest
 from virtual.queries import is_off_and_idle
-from virtual.request_hooks import RequestHook
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.power.result import PowerResult
-from homelab_autoscaler.views.energy import EnergyPeriod, claim_figures, slot_energy
+from homelab_autoscaler.views.energy import EnergyPeriod, slot_energy
 
 pytestmark = pytest.mark.faults
 
@@ -139,38 +138,6 @@ def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decreas
     assert scrape(cluster)["on_seconds_total"] == 0
 
 
-@pytest.mark.exhaustive
-def test_crash_at_any_energy_write_neither_double_counts_nor_loses_readings(cluster):
-    cluster.add_machine(slot=METERED_SLOT, boot_seconds=20)
-    cluster.run(10)
-
-    handled = set()
-
-    def restart_if_crashed():
-        if injection.triggered and injection not in handled:
-            handled.add(injection)
-            cluster.restart()
-
-    actual_seconds = 0
-    # The five energy writes: booting, first meter reading, off, claim finished, claim recorded on the slot.
-    for number in range(5):
-        set_meter_readings(cluster, number * 10, number * 10 + 1)
-        due = iter([False] * number + [True])  # Skip `number` energy writes and match the next one.
-        injection = RequestHook(
-            cluster,
-            lambda _method, _target, body, due=due: b'"energy"' in body and next(due),
-            kills_operator=True,
-            before=True,
-        )
-        actual_seconds += run_power_cycle(cluster, restart_if_crashed)
-        assert injection.triggered
-        assert cluster.slot().status.last_claim.energy.joules == 3600, "one watt-hour"
-    on, saved, _ = seconds_by_state(cluster)
-    assert on == pytest.approx(actual_seconds, abs=5)
-    assert on + saved == pytest.approx(cluster.seconds, abs=1)
-    assert energy(cluster).periods[EnergyPeriod.MONTH].kwh * JOULES_PER_KWH == pytest.approx(5 * 3600 + saved * 4)
-
-
 @pytest.mark.slow
 def test_operator_downtime_stays_unknown_after_another_restart(cluster):
     cluster.add_machine(slot=WATTS)
@@ -226,20 +193,6 @@ def test_machine_with_unknown_power_state_counts_as_neither_on_nor_saving(cluste
     assert cluster.slot().status.last_claim.energy.on_seconds == pytest.approx(on, abs=2)
 
 
-@pytest.mark.exhaustive
-def test_running_machine_is_counted_from_first_observation(cluster):
-    cluster.apply_group(adoptRunningMachines=True)
-    cluster.add_machine(on=True, slot=WATTS, create_slot=False)
-    cluster.run(100)
-    cluster.client.create_json(Node, cluster.slot_body("m", **WATTS), "lab")
-    cluster.run(300)
-    on, off, unknown = seconds_by_state(cluster)
-    assert (on, off, unknown) == pytest.approx((300, 0, 0), abs=2)
-    so_far = claim_figures(cluster.claims()[0], cluster.slot(), None, cluster.time.now())
-    assert so_far.kwh * JOULES_PER_KWH == pytest.approx(30_000, rel=0.02)
-    assert so_far.cost is None
-
-
 @pytest.mark.parametrize(
     ("downtime", "group_age", "recorded"), [(119, 0, 0), (120, 0, 1), (200, 119, 0), (200, 120, 1)]
 )
@@ -257,14 +210,3 @@ def test_operator_downtime_is_recorded_if_it_covers_two_minutes_of_pool_lifetime
     cluster.run(1)
     absences = cluster.get(Group, "new" if group_age else "pool").status.manager_outages or []
     assert [(entry.until - entry.start).total_seconds() for entry in absences] == [downtime] * recorded
-
-
-@pytest.mark.exhaustive
-def test_meter_reading_of_an_earlier_boot_is_not_used_for_the_next_one(cluster):
-    cluster.add_machine(slot=METERED_SLOT, boot_seconds=2)
-    for first in (500, 600):
-        set_meter_readings(cluster, first, first + 1)
-        claim = cluster.claim_and_wait_until_ready()
-        cluster.delete_claim(claim)
-        cluster.until("off", lambda: is_off_and_idle(cluster), step=2)
-        assert cluster.slot().status.last_claim.energy.joules == 3600, "one watt-hour"

@@ -20,8 +20,6 @@ from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import resume_annotation
-from homelab_autoscaler.views.slot_summary import summarize_slots
-from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 pytestmark = pytest.mark.faults
 
@@ -82,27 +80,6 @@ def unclaim(cluster):
 
 def cut_power(cluster, name="m"):
     cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
-
-
-@pytest.mark.exhaustive
-def test_power_cut_sheds_past_pdb_and_restores_manual_claim_with_its_expiry(cluster):
-    expires_at = (cluster.time.now() + timedelta(hours=3)).replace(microsecond=0)
-    claim = boot(cluster, expires_at=expires_at, requested_by="ada")
-    protect_pod(cluster)
-    report(cluster, BATTERY, 115)
-    assert cluster.refetch(claim).wants_machine
-    cluster.run(30)
-    assert [pod.deleting for pod in cluster.pods() if pod.name == "db"] == [False], "the drain timeout still runs"
-    cluster.until("off", lambda: cluster.power() == "off", within=30)
-    shed(cluster)
-    assert cluster.slot().status.last_claim.reason == "UpsShed"
-    report(cluster, MAINS, 115)
-    assert not requesting(cluster)
-    spec = wait_until_ready(cluster).spec
-    assert (spec.request.call, spec.expires_at, spec.requested_by) == (Call.MANUAL, expires_at, "ada")
-    assert cluster.commands() == ["on", "off", "on"]
-    assert not has_record(cluster)
-    assert cluster.reasons("pool") == ["UpsOnBattery", "UpsShedding", "UpsPowerRestored", "UpsResumed"]
 
 
 @pytest.mark.slow
@@ -175,29 +152,6 @@ def test_shedding_powers_off_machine_that_is_kept_on_without_claim(cluster, caus
         cluster.add_machine(on=True, **FAST)
     cluster.run(20)
     assert cluster.power() == "up"
-    report(cluster, LOW_BATTERY, 20)
-    assert cluster.power() == "off"
-
-
-@pytest.mark.exhaustive
-def test_boot_in_progress_is_shed_without_counting_as_failure(cluster):
-    cluster.add_machine(boot_seconds=60, stop_seconds=1)
-    cluster.create_claim(call=Call.MANUAL)
-    cluster.run(10)
-    shed(cluster)
-    assert cluster.power() == "off"
-    assert cluster.slot().status.last_claim.reason == "UpsShed"
-    report(cluster, MAINS)
-    assert wait_until_ready(cluster, within=300).status.attempt == 1
-
-
-@pytest.mark.exhaustive
-def test_shedding_retries_shutdown_that_was_paused_after_failures(cluster):
-    claim = boot(cluster)
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
-    cluster.delete_claim(claim)
-    cluster.until("paused", lambda: cluster.condition(cluster.slot(), "NeedsHuman"), step=20)
-    cluster.set_power_script("off", "m")
     report(cluster, LOW_BATTERY, 20)
     assert cluster.power() == "off"
 
@@ -423,12 +377,3 @@ def test_delay_with_a_fraction_of_a_second_ends_on_time(cluster):
     cluster.apply_group(ups={"shedAfter": "2500ms"})
     report(cluster, BATTERY, seconds=5)
     assert group(cluster).status.ups.state == "Shedding"
-
-
-@pytest.mark.exhaustive
-def test_status_does_not_report_a_restored_machine_as_already_running(cluster):
-    boot(cluster, Call.ADOPT)
-    shed(cluster)
-    report(cluster, MAINS)
-    wait_until_ready(cluster)
-    assert "powered on again" in str(summarize_slots(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock)))

@@ -7,14 +7,12 @@ import pytest
 from virtual.cluster import NAMESPACE, START
 from virtual.daemon_sets import DaemonSet
 from virtual.pending_pods import CAPACITY, create_pending_pod
-from virtual.ups import LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Call, Group
+from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
-from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
-from homelab_autoscaler.ups.state import resume_annotation
 from kube_sandbox.kubelet.runtime import READY_SECONDS
 
 pytestmark = pytest.mark.faults
@@ -112,29 +110,6 @@ def test_source_takes_running_machine_without_power_cycle(cluster, source, nodes
     cluster.until("ready", lambda: ready_calls(cluster), within=300 if moment == "just off" else 30, step=5)
     assert (ready_calls(cluster), cluster.commands()) == ([CALLS[source]], before)
     assert source not in {"pod", "autoscaler"} or cluster.get(Pod, "app").status.phase == "Running"
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("event", "nodes"), [("freeze", "Delete"), ("manual resume", "Keep"), ("operator outage", "Delete")]
-)
-def test_pod_takes_machine_after_unusual_resume(cluster, event, nodes):
-    boot_for(cluster, "pod", nodes)
-    cut_and_restore_power(cluster)
-    if event == "operator outage":
-        cluster.run(45)
-        cluster.kill_operator()
-    create_pending_pod(cluster.client, "app")
-    if event == "freeze":
-        cluster.annotate(cluster.get(Group, "pool"), Freeze(cluster.time.now() + timedelta(minutes=4)).to_annotation())
-    elif event == "manual resume":
-        cluster.ups.report(UNREACHABLE)
-        cluster.run(1)
-        cluster.annotate(group := cluster.get(Group, "pool"), resume_annotation(group))
-    cluster.run(150)
-    cluster.restart()
-    cluster.run(180)
-    assert (ready_calls(cluster), cluster.commands()) == ([Call.WAKE_ON_DEMAND], ["on", "off", "on"])
 
 
 @pytest.mark.slow

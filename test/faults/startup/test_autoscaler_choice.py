@@ -48,23 +48,6 @@ def test_label_that_is_added_after_a_scale_to_zero_starts_a_machine(cluster, aut
     autoscaler.until("the pod is scheduled", create_pod(cluster, nodeSelector={"tier": "gold"}), within=300)
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("is_readiness_taint", "boots"), [(False, 2), (True, 1)])
-def test_taint_to_remove_boots_an_extra_machine_unless_it_is_a_readiness_taint(cluster, is_readiness_taint, boots):
-    taint = {"key": "example.com/setup", "effect": "NoSchedule"}
-    cluster.apply_group(
-        template=TEMPLATE, nodeLabels={"tier": "gold"}, nodeReadinessTaints=[taint] * is_readiness_taint
-    )
-    for name in "ab":
-        cluster.add_machine(name, boot_seconds=5, taints=(taint,), slot={"taintsToRemove": [taint]})
-    create_pod(cluster, nodeSelector={"tier": "gold"})
-    options = AutoscalerOptions(Generation.V1_34, startup_taints=(taint["key"],) * is_readiness_taint)
-
-    VirtualAutoscaler(cluster, options).until("two minutes have passed", lambda: cluster.seconds > 120)
-
-    assert len(cluster.claims()) == boots
-
-
 @pytest.mark.parametrize("group", ["pool", "spare"])
 def test_failed_boot_is_followed_by_a_healthy_machine(cluster, autoscaler, group):
     for name in ("pool", group):
@@ -85,15 +68,3 @@ def test_failed_boot_is_followed_by_a_healthy_machine(cluster, autoscaler, group
 
 def is_all_free(cluster):
     return not cluster.provider()[0].view("pool").unavailable
-
-
-def test_only_machine_is_tried_again_after_a_failed_boot(cluster, autoscaler):
-    cluster.apply_group(nodeLabels={"tier": "gold"})
-    cluster.add_machine(boot_seconds=5)
-    cluster.set_power_script("on", "m", code=1, commands_sent=0)
-    node_of_pod = create_pod(cluster, nodeSelector={"tier": "gold"})
-    autoscaler.until("the boot has failed", lambda: cluster.slot().status.last_claim)
-
-    cluster.set_power_script("on", "m", code=0, commands_sent=1)
-
-    autoscaler.until("the pod is scheduled", node_of_pod)

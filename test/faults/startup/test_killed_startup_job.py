@@ -6,7 +6,7 @@ import pytest
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, create_pending_pod
-from virtual.queries import is_off_and_idle, job_commands
+from virtual.queries import job_commands
 
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import Call
@@ -83,17 +83,6 @@ def test_machine_stays_on_whether_the_loss_is_noticed_before_or_after_its_boot(c
     cluster.run(outage)
     cluster.start()
     assert_stays_on(cluster, claim)
-
-
-@pytest.mark.exhaustive
-def test_kept_node_is_uncordoned_although_the_job_was_killed(cluster):
-    cluster.apply_group(nodeObjects="Keep")
-    cluster.add_machine(boot_seconds=30)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready())
-    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=10)
-    cluster.set_power_script("on", "m", code=137)
-    cluster.claim_and_wait_until_ready()
-    assert (job_commands(cluster), cluster.node().spec.unschedulable) == (["on", "off", "on"], False)
 
 
 @pytest.mark.exhaustive

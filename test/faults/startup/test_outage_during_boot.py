@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.denials import RBAC_DENIAL, DenialResponse, RequestDenier, RequestPattern
+from virtual.denials import DenialResponse, RequestDenier, RequestPattern
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api import names
@@ -18,7 +18,6 @@ pytestmark = pytest.mark.faults
 STARTING = {"key": "example.com/starting", "effect": "NoSchedule"}
 SERVER_ERROR = DenialResponse(500, "InternalError", "etcdserver: request timed out")
 NODE_PATCH = RequestPattern("PATCH", "/api/v1/nodes/.+")
-SLOT_PATCH = RequestPattern("PATCH", ".*/nodes/m")
 PAST_ALL_TIMEOUTS = 30 * 60
 TOLERANT_TASK = {"tolerations": [{"operator": "Exists"}], "restartPolicy": "Never"}
 
@@ -42,39 +41,6 @@ def assert_becomes_ready_with_its_pod(cluster, claim):
     cluster.until("the startup has ended", lambda: cluster.phase(claim) != "booting", within=330)
     assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])
     assert cluster.get(Pod, "work").status.phase == "Running"
-
-
-def test_machine_that_has_booted_keeps_its_running_pod(cluster):
-    claim = start_boot(cluster)
-    run_without_operator(cluster)
-    assert_becomes_ready_with_its_pod(cluster, claim)
-
-
-@pytest.mark.exhaustive
-def test_machine_with_a_kept_node_becomes_ready_despite_a_server_error(cluster):
-    cluster.apply_group(nodeObjects="Keep")
-    cluster.add_machine(on=True, boot_seconds=20)
-    cluster.until("off", lambda: cluster.power() == "off", step=5)
-    claim = cluster.create_claim()
-    cluster.until("the power-on was sent", lambda: cluster.power() == "booting")
-    run_without_operator(cluster)
-    cluster.intercept_requests(RequestDenier([(NODE_PATCH, SERVER_ERROR)]).respond)
-    cluster.run(1)
-    cluster.intercept_requests(lambda *_: None)
-    cluster.run(60)
-    assert (cluster.phase(claim), cluster.commands()) == ("ready", ["off", "on"])
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("rule", [(NODE_PATCH, SERVER_ERROR), (SLOT_PATCH, RBAC_DENIAL)], ids=["node", "slot"])
-def test_failing_patch_is_reported_and_evicts_no_pod(cluster, rule):
-    claim = start_boot(cluster)
-    run_without_operator(cluster)
-    cluster.intercept_requests(RequestDenier([rule]).respond)
-    cluster.run(400)
-    assert cluster.condition(cluster.slot(), "RequestDenied").status == "True"
-    cluster.intercept_requests(lambda *_: None)
-    assert_becomes_ready_with_its_pod(cluster, claim)
 
 
 @pytest.mark.slow

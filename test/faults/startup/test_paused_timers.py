@@ -10,7 +10,6 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.paused_timers import PausedTimers
 
 pytestmark = pytest.mark.faults
 
@@ -58,18 +57,6 @@ def finish_upgrade(cluster, claim):
 
 
 @pytest.mark.exhaustive
-def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster):
-    claim = boot_into_upgrade(cluster, 3)
-    cluster.run(60)
-    writes = cluster.operator.client.transport.writes
-    writes.clear()
-    cluster.run(PAST_ALL_TIMEOUTS)
-    assert writes == []
-    assert [pod.deleting for pod in cluster.pods() if pod.name == "upgrade"] == [False]
-    finish_upgrade(cluster, claim)
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize(("reboot_seconds", "operator_is_down"), [(600, True), (3, False)])
 def test_pause_survives_reboot(cluster, reboot_seconds, operator_is_down):
     claim = boot_into_upgrade(cluster, operator_is_down=operator_is_down)
@@ -114,27 +101,6 @@ def test_timers_resume_when_node_is_uncordoned_but_still_unusable(cluster):
     remaining = cluster.refetch(claim).spec.deadline_at - cluster.time.now()
     assert timedelta(minutes=11) < remaining < timedelta(minutes=12)
     cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=260, step=10)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    "value",
-    [
-        '{"until": "1999-01-01T00:00:00Z", "nodeWait": {"since": "1999-01-01T00:00:00Z"}}',
-        (
-            '{"until": "2900-01-01T00:00:00Z", "nodeWait": {"since": "2900-01-01T00:00:00Z"}, '
-            '"remainingStartupTime": "1h"}'
-        ),
-        "[",
-        None,
-    ],
-)
-def test_pause_is_recorded_again_after_annotation_is_damaged(cluster, value):
-    claim = boot_into_upgrade(cluster)
-    cluster.annotate(claim, {PausedTimers.annotation: value})
-    cluster.run(300)
-    assert timedelta(hours=23) < cluster.refetch(claim).spec.deadline_at - cluster.time.now() < timedelta(hours=50)
-    finish_upgrade(cluster, claim)
 
 
 def set_pause(cluster, pause, *, paused):

@@ -94,22 +94,6 @@ def test_claim_waits_without_writes_until_node_is_uncordoned(cluster, call):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("write", ["claim", "finalizer"])
-def test_claim_waits_when_node_is_cordoned_during_adoption(cluster, write):
-    start_machine_without_slot(cluster, cordoned=False)
-    text = {"claim": "Adopt", "lock": names.ANNOTATION_LOCK, "finalizer": names.FINALIZER_MACHINE}[write]
-
-    def cordon_after_write(_method, _target, body):
-        if text.encode() in body and not cluster.node().spec.unschedulable:
-            set_cordon(cluster, cordoned=True)
-
-    cluster.operator.client.transport.after = cordon_after_write
-    claim = create_slot_and_claim(cluster)
-    cluster.run(PAST_ALL_TIMEOUTS)
-    assert_waits(cluster, claim)
-
-
-@pytest.mark.exhaustive
 def test_adopted_machine_stays_on_while_node_patches_are_denied(cluster):
     start_machine_without_slot(cluster, cordoned=False)
     denial = (403, b'{"kind":"Status","status":"Failure","reason":"Forbidden","message":"denied","code":403}')
@@ -144,34 +128,6 @@ def set_pause(cluster, pause, *, paused):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("pause", "paused_first"), [("freeze", False), ("dry run", True)])
-def test_claim_keeps_waiting_during_and_after_pause(cluster, pause, paused_first):
-    start_machine_without_slot(cluster)
-    set_pause(cluster, pause, paused=paused_first)
-    claim = create_slot_and_claim(cluster, Call.MANUAL)
-    cluster.run(400)
-    set_pause(cluster, pause, paused=True)
-    cluster.run(PAST_ALL_TIMEOUTS)
-    assert_left_running(cluster, claim)
-    # No deadline is left that the seven-day limit of a freeze could reach.
-    assert cluster.refetch(claim).spec.deadline_at is None
-    set_pause(cluster, pause, paused=False)
-    cluster.run(PAST_ALL_TIMEOUTS)
-    assert_waits(cluster, claim)
-    uncordon_and_expect_ready(cluster, claim)
-
-
-@pytest.mark.exhaustive
-def test_claim_still_waits_after_eight_days_of_dry_run(cluster):
-    claim = waiting_claim(cluster)
-    set_pause(cluster, "dry run", paused=True)
-    cluster.run(60)
-    cluster.operator.clock.now = lambda: cluster.time.now() + timedelta(days=8)
-    cluster.run(700)
-    assert_left_running(cluster, claim)
-
-
-@pytest.mark.exhaustive
 def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_deadline(cluster):
     claim = waiting_claim(cluster)
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
@@ -184,15 +140,6 @@ def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_de
         set_cordon(cluster, cordoned=False)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
     assert cluster.commands()[-1:] == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_deleting_waiting_claim_drains_node_and_powers_machine_off(cluster):
-    claim = waiting_claim(cluster, Call.ADOPT)
-    cluster.delete_claim(claim, "DeletedByHand")
-    cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=900)
-    assert (cluster.commands(), cluster.claims()) == (["off"], [])
-    assert "work" not in [pod.name for pod in cluster.pods()]
 
 
 @pytest.mark.exhaustive

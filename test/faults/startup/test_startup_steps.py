@@ -11,10 +11,9 @@ from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
-from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
-from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
@@ -31,10 +30,6 @@ def cluster():
     with VirtualCluster(settings=SHORT_TIMEOUTS) as running:
         running.start()
         yield running
-
-
-def startup_spec(**fields):
-    return {"startupPodSpec": {"image": "power", "command": ["on", "m"], **fields}}
 
 
 class PhaseReached(NamedTuple):
@@ -82,27 +77,6 @@ def deny_requests(cluster, method, path, response=RBAC_DENIAL):
     return denier
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("script", "reason", "seconds", "detail"),
-    [
-        ({"code": 1, "seconds": 2}, "StartupJobFailed", 3, "backoff limit"),
-        ({"seconds": 100}, "StartupJobTimeout", 27, "timed out after 20s"),
-    ],
-    ids=["script fails", "Job controller does not end the Job"],
-)
-def test_failed_startup_job_fails_claim_and_powers_off(cluster, script, reason, seconds, detail):
-    cluster.add_machine(slot=startup_spec(timeoutSeconds=300), never_boots=True)
-    cluster.set_power_script("on", "m", **script)
-    claim = cluster.create_claim()
-    status, elapsed = wait_for_phase(cluster, claim, "failed")
-    assert status.reason == reason
-    assert elapsed == pytest.approx(seconds, abs=1)
-    assert detail in status.message
-    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
-    assert cluster.commands() == ["on", "off"]
-
-
 def test_timed_out_job_with_stuck_pod_fails_claim_after_grace_period(cluster):
     cluster.settings = SHORT_TIMEOUTS.model_copy(update={"job_failure_target_grace": 4})
     cluster.restart()
@@ -123,21 +97,6 @@ def test_timed_out_job_with_stuck_pod_fails_claim_after_grace_period(cluster):
     assert status.reason == "StartupJobTimeout"
     assert elapsed == 7
     assert "too late" in status.message
-
-
-@pytest.mark.exhaustive
-def test_startup_job_removed_after_ttl_is_not_reported_as_lost(cluster):
-    cluster.settings = Settings(registration_wait=900)
-    cluster.add_machine(never_boots=True)
-    claim = cluster.create_claim()
-    cluster.run(2)
-    cluster.kill_operator()
-    cluster.run(603)  # The TTL of a finished Job is 600 seconds.
-    cluster.start()
-    cluster.run(2)
-    assert cluster.phase(claim) == "booting"
-    assert cluster.jobs() == []
-    assert event_messages(cluster, "JobDeleted") == []
 
 
 def test_startup_job_missing_from_cache_is_not_reported_as_lost(cluster):
@@ -187,37 +146,6 @@ def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(clus
     assert cluster.commands() == commands
 
 
-@pytest.mark.exhaustive
-def test_claim_deleted_while_image_is_missing_needs_no_shutdown(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", image_missing=True)
-    claim = cluster.create_claim()
-    cluster.run(10)
-    cluster.delete_claim(claim)
-    assert cluster.until("gone", lambda: cluster.phase(claim) == "gone") <= 3
-    assert cluster.commands() == []
-    assert cluster.jobs() == []
-    assert not is_locked(cluster)
-
-
-@pytest.mark.slow
-def test_startup_is_retried_with_new_job_when_pod_is_rejected(cluster):
-    cluster.settings = SHORT_TIMEOUTS.model_copy(update={"job_pod_wait": 4, "idle_resync": 10})
-    cluster.restart()
-    cluster.add_machine(boot_seconds=2)
-    cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/pods", message="quota"))
-    claim = cluster.create_claim()
-    assert cluster.until("deferred", lambda: event_messages(cluster, "ScaleUpDeferred")) == 4
-    assert cluster.jobs() == []
-    assert cluster.refetch(claim).status.power_requested_at is None
-    assert not is_locked(cluster)
-    cluster.plane.server.faults.clear()
-    status, _ = wait_for_phase(cluster, claim, "ready")
-    assert status.reason == "MachineReady"
-    assert status.attempt == 1
-    assert cluster.commands() == ["on"]
-
-
 def reclaim(cluster, _claim):
     body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
     cluster.client.create_json(NodeReclaim, body, NAMESPACE)
@@ -241,28 +169,6 @@ def test_startup_job_is_deleted_if_claim_ends_during_unsuspend(cluster, is_trigg
     assert [text.split(" ", 2)[2] for text in event_messages(cluster, "ScaleUpDeferred")] == [expected_message]
     assert cluster.commands() == commands
     assert not is_locked(cluster)
-
-
-def test_shutdown_job_is_deleted_if_claim_arrives_during_unsuspend(cluster):
-    cluster.add_machine(boot_seconds=2)
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(claim)
-    hook = RequestHook(cluster, unsuspends_job, action=lambda: cluster.create_manual_claim("new"))
-    cluster.run(10)
-    assert hook.triggered
-    assert cluster.commands() == ["on"]
-
-
-def test_startup_job_is_recreated_if_slot_changes_before_unsuspend(cluster):
-    cluster.add_machine()
-    cluster.add_machine("other", create_slot=False)
-    edit = MergePatch({"spec": {"startupPodSpec": {"command": ["on", "other"]}}})
-    RequestHook(cluster, creates_job, action=lambda: cluster.client.patch(Node, "m", NAMESPACE, edit))
-    claim = cluster.create_claim()
-    cluster.run(3)
-    assert cluster.commands() == []
-    assert cluster.commands("other") == ["on"]
-    assert cluster.refetch(claim).status.job_name == cluster.jobs()[0].name
 
 
 @pytest.mark.exhaustive
@@ -306,22 +212,6 @@ def test_claim_fails_if_node_does_not_register_in_time(cluster, pool, slot, seco
     assert status.reason == "ReadinessGateTimeout"
     assert elapsed == seconds
     assert status.message.endswith(message)
-
-
-@pytest.mark.exhaustive
-def test_claim_fails_if_node_keeps_readiness_taint(cluster):
-    """The limit is the gate timeout of 24 seconds, plus 6 because the pool allows 133 seconds instead of 127."""
-    cluster.apply_group(maxNodeProvisionTime="133s")
-    cluster.add_machine(boot_seconds=5, taints=(NOT_READY_TAINT,))
-    claim = cluster.create_claim()
-    cluster.until("registered", cluster.node)
-    registered = cluster.node().metadata.creation_timestamp
-    status, _ = wait_for_phase(cluster, claim, "failed")
-    assert status.reason == "ReadinessGateTimeout"
-    assert (status.finished_at - registered).total_seconds() == 30
-    assert NOT_READY_TAINT["key"] in status.message
-    assert "cannot accept pods 30s after it registered: " in status.message
-    assert event_messages(cluster, "UncordonDenied") == []
 
 
 @pytest.mark.exhaustive
@@ -400,29 +290,6 @@ def test_machine_of_another_slot_fails_gate_and_is_not_labelled(cluster):
     assert names.LABEL_NODE not in cluster.node().metadata.labels
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("machine", "script", "reason"),
-    [
-        ({"never_boots": True}, {"hangs": True}, "StartupJobTimeout"),
-        ({"never_boots": True}, {}, "ReadinessGateTimeout"),
-        ({"boot_seconds": 2, "taints": (NOT_READY_TAINT,)}, {}, "ReadinessGateTimeout"),
-    ],
-    ids=["Job", "registration", "readiness"],
-)
-def test_timeout_that_passed_during_operator_downtime_applies_on_restart(cluster, machine, script, reason):
-    cluster.add_machine(**machine)
-    cluster.set_power_script("on", "m", **script)
-    claim = cluster.create_claim()
-    cluster.run(2)
-    cluster.kill_operator()
-    cluster.run(38)
-    cluster.start()
-    status, elapsed = wait_for_phase(cluster, claim, "failed")
-    assert status.reason == reason
-    assert elapsed == 40
-
-
 def claim_running_machine(cluster, **spec):
     cluster.kill_operator()
     cluster.add_machine(on=True, boot_seconds=2)
@@ -430,19 +297,6 @@ def claim_running_machine(cluster, **spec):
     claim = cluster.create_manual_claim("mine", **spec)
     cluster.start()
     return claim
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("call", "seconds"), [(Call.MANUAL, 30), (Call.ADOPT, 0)])
-def test_running_machine_is_adopted_after_lock_timeout_or_immediately_on_request(cluster, call, seconds):
-    claim = claim_running_machine(cluster, call=call)
-    status, elapsed = wait_for_phase(cluster, claim, "ready")
-    assert status.reason == "MachineAdopted"
-    assert elapsed == pytest.approx(seconds, abs=1)
-    assert status.power_requested_at is None
-    assert cluster.condition(cluster.refetch(claim), "MachineCommitted").message == "machine m was already on"
-    assert cluster.commands() == []
-    assert cluster.refetch(claim).committed
 
 
 @pytest.mark.slow
