@@ -1,8 +1,7 @@
 """Runs the real power drivers against the simulated BMC on virtual time.
 
 Drivers use blocking calls, but virtual time advances on an event loop. Each driver therefore gets a thread that runs
-only while the loop waits for its next call: a sleep, a request, a function or its exit. This keeps runs deterministic
-and lets a test kill the container at any call.
+only while the loop waits for its next call: a sleep, a request, a function or its exit. This keeps runs deterministic.
 """
 
 from __future__ import annotations
@@ -127,7 +126,6 @@ class DriverRun:
         power_request: The power request for the driver.
         job: The name of the Job.
         bmc: Returns the web application of the simulated BMC.
-        kill_after: Kill the container after this many sleeps and requests, or None to let it finish.
         check: See `MachineUse.answer`.
     """
 
@@ -137,7 +135,6 @@ class DriverRun:
         power_request: PowerRequest,
         job: str,
         bmc: Callable[[], Any],
-        kill_after: int | None,
         *,
         check: Callable[[str], str | None],
     ) -> None:
@@ -146,7 +143,6 @@ class DriverRun:
         self._clock = clock
         self._bmc = bmc
         self._check = check
-        self._kill_after = kill_after
         self._bridge = _LoopBridge(clock)
         self._stopping = asyncio.Event()
         self._exit: asyncio.Future[ContainerExit] = asyncio.get_running_loop().create_future()
@@ -164,7 +160,6 @@ class DriverRun:
         self._bridge.calls.put(("end", (int(code), build_result(code, text, context).serialize())))
 
     async def _serve_calls(self) -> None:
-        call_count = 0
         try:
             while True:
                 # This blocks briefly in real time while the driver thread runs.
@@ -172,11 +167,6 @@ class DriverRun:
                 if operation == "end":
                     self._set_exit(*argument)
                     return
-                if call_count == self._kill_after:
-                    self._set_exit(SIGKILL_EXIT_CODE, "")
-                    self._bridge.results.put(_KilledError())
-                    return
-                call_count += 1
                 if operation == "wait":
                     result = await self._sleep(argument)
                 elif operation == "check":

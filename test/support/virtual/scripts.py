@@ -33,7 +33,6 @@ class PowerScript:
         image_missing: It never starts because of ImagePullBackOff.
         kubelet_error: An error that the kubelet gets when it prepares the pod or starts the container.
         result: What a power driver reports. If set, it exits with its own code instead of 137 when stopped.
-        killed_after: Run the real power driver and kill it after this many sleeps and requests.
     """
 
     seconds: float = 0.5
@@ -43,7 +42,6 @@ class PowerScript:
     image_missing: bool = False
     kubelet_error: NotReadyYetError | StartError | None = None
     result: PowerResult | None = None
-    killed_after: int | None = None
 
 
 class ScriptRuntime:
@@ -93,8 +91,8 @@ class ScriptRuntime:
             raise script.kubelet_error
         self.runs.append((command, machine, job))
         power_request = power_request_of(pod)
-        if power_request is not None and (override is None or script.killed_after is not None):
-            return self._run_driver(power_request, job, machine, script.killed_after)
+        if power_request is not None and override is None:
+            return self._run_driver(power_request, job, machine)
         acknowledged = True
         for _ in range(script.commands_sent):
             acknowledged = self._fleet[machine].command(command, job).acknowledged
@@ -104,9 +102,9 @@ class ScriptRuntime:
             self.tasks.append(run.timer)
         return run
 
-    def _run_driver(self, request: PowerRequest, job: str, machine: str, kill_after: int | None = None) -> DriverRun:
+    def _run_driver(self, request: PowerRequest, job: str, machine: str) -> DriverRun:
         check = partial(self._check, machine)
-        run = self.latest = DriverRun(self._clock, request, job, self._bmc, kill_after, check=check)
+        run = self.latest = DriverRun(self._clock, request, job, self._bmc, check=check)
         self.tasks.append(run.timer)
         return run
 
