@@ -66,6 +66,7 @@ def test_first_machine_waits_for_throttled_boots(cluster):
         cluster.set_behaviour(name, boot_seconds=500.0)
     agent.set_image("v2")
     cluster.until("rolled out", agent.is_rolled_out, within=1800, step=5)
+    wait_until_off(cluster)
     assert [boots(cluster, name) for name in "abc"] == [1, 1, 1]
 
 
