@@ -13,9 +13,6 @@ image:
 # Secrets for a private registry. Create them in the namespaces of the operator, the pools and the agent.
 imagePullSecrets: []
 
-# Only report what the operator would do. No machine is powered on or off.
-dryRun: false
-
 nodes:
   # Shell patterns of the nodes that slots and schedules may use, for example `worker-*`. Empty allows all nodes.
   allowed: []

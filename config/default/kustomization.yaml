@@ -18,7 +18,6 @@ resources:
 #   - ../components/cluster-api
 #   - ../components/workload-clusters
 #   - ../components/cluster-autoscaler
-#   - ../components/dry-run
 #   - ../components/allow-control-plane
 #   - ../components/notifications
 #   - ../components/web-ui

@@ -257,7 +257,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: Pool {{ $labels.group }} is on battery and cannot shed its machines
-            description: The machines lose power when the battery is empty. End the freeze or the dry run.
+            description: The machines lose power when the battery is empty. End the freeze.
             runbook_url: docs/reference/reasons.md#upsblocked
         - alert: HomelabAutoscalerUpsUnreachable
           expr: max by (group) (homelab_autoscaler_group_condition{condition="UpsUnreachable",status="True"}) == 1

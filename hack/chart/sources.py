@@ -22,7 +22,6 @@ COMPONENTS = {
     "components/cert-manager": ".Values.certManager.enabled",
     "components/cluster-api": ".Values.clusterAPI.enabled",
     "components/cluster-autoscaler": ".Values.clusterAutoscaler.enabled",
-    "components/dry-run": ".Values.dryRun",
     "components/grafana": ".Values.dashboard.enabled",
     "components/high-availability": ".Values.highAvailability.enabled",
     "components/home-assistant": ".Values.homeAssistant.broker",

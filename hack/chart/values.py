@@ -89,7 +89,6 @@ VALUES = (
         "Secrets for a private registry. Create them in the namespaces of the operator, the pools and the agent.",
         _NAMED_OBJECT_LIST,
     ),
-    ChartValue("dryRun", False, "Only report what the operator would do. No machine is powered on or off."),
     ChartValue(
         "nodes.allowed",
         [],

@@ -10,7 +10,6 @@ from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.lookup import find_pool
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze, find_active_freeze
-from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -53,20 +52,18 @@ def frozen_pool_warning(actor: Actor, slot: Node, expires_at: datetime | None = 
         expires_at: When the user's claim expires, if it does. A freeze does not move this time.
     """
     group = find_pool(actor.client, slot)
-    is_dry_run = is_pool_in_dry_run(group)
-    active_freeze = find_active_freeze(group, actor.clock.now(), dry_run=is_dry_run)
+    active_freeze = find_active_freeze(group, actor.clock.now())
     if active_freeze is None:
         return ""
-    cause = "dry run" if is_dry_run else "freeze"
     warning = active_freeze.message.rstrip(".")
-    warning += f". The operator does not power {slot.name} on or off until the {cause} ends."
+    warning += f". The operator does not power {slot.name} on or off until the freeze ends."
     if expires_at is None:
         return warning
     if active_freeze.until is not None and active_freeze.until < expires_at:
         return f"{warning} The time until then counts toward the claim's duration."
     return (
-        f"{warning} Unless you end the {cause} sooner, the claim expires first. A machine that is off then does not "
-        f"boot at all, and a machine that is on stays on until the {cause} ends."
+        f"{warning} Unless you end the freeze sooner, the claim expires first. A machine that is off then does not "
+        "boot at all, and a machine that is on stays on until the freeze ends."
     )
 
 

@@ -10,12 +10,11 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import Severity, find_condition
-from homelab_api.v2alpha1 import Group, Node, SlotCondition, SlotPhase
+from homelab_api.v2alpha1 import Node, SlotCondition, SlotPhase
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS
 from homelab_autoscaler.lifecycle.power_status.probes import is_debug_request, probe_job_name, probe_type_prefix
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord, ProbeResult
-from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -53,11 +52,10 @@ def probe_devices(
     namespace = slots[0].namespace
     request_id = request_prefix + secrets.token_hex(4)
     patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_PROBE: request_id}}})
-    dry_run_pools = {group.name for group in client.list(Group, namespace).items if is_pool_in_dry_run(group)}
     results: dict[str, ProbeResult] = {}
     requested: list[Node] = []
     for slot in slots:
-        if reason := _reason_to_skip(slot, request_prefix, dry_run=slot.group in dry_run_pools):
+        if reason := _reason_to_skip(slot, request_prefix):
             results[slot.name] = ProbeResult(ProbeOutcome.SKIPPED, reason)
             continue
         try:
@@ -145,12 +143,10 @@ def probe_in_all_namespaces(
     return results
 
 
-def _reason_to_skip(slot: Node, request_prefix: str, *, dry_run: bool) -> str:
+def _reason_to_skip(slot: Node, request_prefix: str) -> str:
     """Return why the operator does not probe the slot at all, or ""."""
     if slot.spec.power is None and not probe_type_prefix(request_prefix):
         return "the slot uses scripts, which cannot be checked without running them"
-    if dry_run:
-        return "the operator runs no probes while the Helm value dryRun is true"
     if slot.status.phase is SlotPhase.RECLAIMED:
         return f"the machine is reclaimed. To probe it, run `homelab-autoscaler return {slot.name}` first"
     return ""

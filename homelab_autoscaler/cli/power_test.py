@@ -52,7 +52,6 @@ from homelab_autoscaler.slot.power_test import (
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.standing_request import find_interrupted_claim
-from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -232,7 +231,7 @@ class PowerCycleRunner:
         closed_schedule = find_closed_schedule(self._client, self._slot, now)
         if closed_schedule:
             return closed_schedule.message
-        active_freeze = find_active_freeze(group, now, dry_run=is_pool_in_dry_run(group))
+        active_freeze = find_active_freeze(group, now)
         if active_freeze:
             return active_freeze.message
         return next(power_cycle_blockers(self._client, slot_state, now, self._settings), "")

@@ -72,15 +72,13 @@ class GroupReconciler:
         slots = self._deps.cached.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
         claims = pool_claims(slots, self._deps.cached.claims)
         try:
-            if not self._deps.options.dry_run:
-                should_stop = self._sync_finalizer(group, slots, claims)
-                if should_stop:
-                    return Result()
+            if self._sync_finalizer(group, slots, claims):
+                return Result()
         except ApiError as error:
             if not error.is_persistent:  # After a denial, update the status anyway.
                 raise
         now = self._deps.clock.now()
-        active_freeze = find_active_freeze(group, now, dry_run=self._deps.options.dry_run)
+        active_freeze = find_active_freeze(group, now)
         self._update_status(group, slots, claims, active_freeze)
         delay = self._deps.settings.idle_resync
         if active_freeze is not None and active_freeze.until is not None:

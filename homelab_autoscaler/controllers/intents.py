@@ -6,7 +6,6 @@ Users and Cluster Autoscaler have no row, because they create and delete their c
 from __future__ import annotations
 
 from functools import partial
-from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Group, Reason
@@ -21,19 +20,17 @@ from homelab_autoscaler.maintenance.plan import autoscaler_request, maintenance_
 from homelab_autoscaler.schedule.backend.slot import orphaned_claim_intent, schedule_intent
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
     from homelab_autoscaler.lifecycle.intent import IntentInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-    from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 
 def intent_table(
     schedule_states: ScheduleStateCache,
     demand_intent: Callable[[IntentInput], Intent] = demand_intent_from_status,
     is_autoscaler_connected: Callable[[Group], bool] = lambda group: group.reports_connected_autoscaler,
-    planned_rollouts: Mapping[str, RolloutRecord] = MappingProxyType({}),
 ) -> tuple[IntentRow, ...]:
     """Return the rows in order of precedence. The defaults are for `explain`, which runs outside the operator."""
     return (
@@ -43,7 +40,7 @@ def intent_table(
         IntentRow(dependency_intent),
         IntentRow(partial(_autoscaler_successor, is_autoscaler_connected), has_controller=True),
         IntentRow(demand_intent, has_controller=True),
-        IntentRow(partial(rollout_intent, planned_rollouts)),
+        IntentRow(rollout_intent),
         IntentRow(partial(maintenance_intent, is_autoscaler_connected), has_controller=True),
     )
 

@@ -30,7 +30,6 @@ from homelab_autoscaler.controllers.schedule import controller as schedule_contr
 from homelab_autoscaler.controllers.schedule import shipped as shipped_schedules
 from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.transforms import trim_job, trim_node
-from homelab_autoscaler.lifecycle.dry_run import enforce_dry_run
 from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN, lan_of_node
 from homelab_autoscaler.lifecycle.node.identity import (
     INDEX_RECORDED_IDENTITY,
@@ -64,7 +63,6 @@ from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Cache, Manager
     from homelab_autoscaler.settings import Settings
-    from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 
 class Controllers(NamedTuple):
@@ -76,13 +74,10 @@ class Controllers(NamedTuple):
 
 def setup_controllers(manager: Manager, settings: Settings, options: ControllerOptions) -> Controllers:
     """Register all informers and controllers with the manager."""
-    if options.dry_run:
-        manager.client.before_request(enforce_dry_run)
     register_informers(manager.cache, options.namespace, options.schedule_namespace)
     schedule_states, calls = ScheduleStateCache(), options.autoscaler_calls
     demand = DemandIntent(Workloads(manager, settings.retry_interval), options.wake_trigger)
-    rollouts: dict[str, RolloutRecord] = {}
-    intent_rows = intent_table(schedule_states, demand, calls.is_connected if calls else lambda _: False, rollouts)
+    intent_rows = intent_table(schedule_states, demand, calls.is_connected if calls else lambda _: False)
     deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), intent_rows)
     deps.operator.mounts = demand.mounts
     node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
@@ -99,9 +94,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     schedule_controller.setup(manager, deps, schedule_states, agent_config)
     shipped_schedules.setup(manager, deps)
     wake.setup(manager, deps, demand, enqueue_slot)
-    rollout.setup(manager, deps, demand.workloads, rollouts, enqueue_slot)
-    if options.dry_run:
-        return Controllers(deps, set())  # The other controllers would start work that they may not finish.
+    rollout.setup(manager, deps, demand.workloads)
     idle.setup(manager, deps, demand.workloads)
     maintenance.setup(manager, deps)
     node_memory.setup(manager, deps, demand.workloads)

@@ -53,7 +53,7 @@ class UpsReconciler:
         has_lost_machine = is_on_battery and any(map(has_lost_ready_machine, deps.operator.pool_snapshots(group)))
         status = next_status(group, result, now, has_lost_machine=has_lost_machine)
         updated = _with_status(group, ups=status)
-        changes = ups_conditions(updated, result, find_active_freeze(group, now, dry_run=deps.options.dry_run))
+        changes = ups_conditions(updated, result, find_active_freeze(group, now))
         updated = _with_status(updated, conditions=merge_conditions(group.status.conditions, changes, now))
         try:
             self._write(group, updated)

@@ -125,8 +125,7 @@ class Candidate:
 
     def release(self, now: datetime) -> Release | None:
         """Return the release, if at most the idle timeout delays it."""
-        delay = "" if self.is_due(now) else "the machine has to be idle for wakeOnDemand.idleTimeout"
-        return Release(Reason.IDLE, "no pod needs the machine", delay) if self.is_free else None
+        return Release(Reason.IDLE, is_delayed=not self.is_due(now)) if self.is_free else None
 
     def stray_pod(self, now: datetime) -> StrayPod | None:
         """Return the claim's `status.strayPod`."""
@@ -378,7 +377,7 @@ def _find_blockers(
     annotations = node.metadata.annotations if node else {}
     if view.availability(slot).reclaimed:
         yield "it is reclaimed by its owner", None
-    if (freeze := find_active_freeze(group, now, dry_run=False)) is not None:
+    if (freeze := find_active_freeze(group, now)) is not None:
         yield freeze.message, freeze.until
     if reason := slot.spec.unsupported_reason or protection.reason(name, node, slot):
         yield reason, None

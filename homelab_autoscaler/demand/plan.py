@@ -1,6 +1,6 @@
 """Decides which machines to wake, and why a pending pod wakes none. See docs/design/wake-on-demand.md.
 
-The wake controller, a dry run and `explain` all use `WakePlanner`.
+The wake controller and `explain` both use `WakePlanner`.
 """
 
 from __future__ import annotations

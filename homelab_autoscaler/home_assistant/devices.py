@@ -165,6 +165,6 @@ def _is_over(request: NodeClaimSpec | ShedClaim, now: datetime) -> bool:
 
 
 def find_user_freeze(group: Group, now: datetime) -> Freeze | None:
-    """Return the active freeze that a user has set, or None. A dry run does not count, because no switch can end it."""
+    """Return the active freeze that a user has set, or None."""
     freeze = Freeze.read(group)
     return freeze if freeze is not None and freeze.is_active(now) else None

@@ -63,7 +63,6 @@ class LifecycleOptions:
         own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
         allowed_nodes: Shell patterns of the node names that the operator may manage. Empty allows all.
         allow_control_plane: Whether slots may use `spec.allowControlPlane`.
-        dry_run: Report what would be done without touching any machine.
     """
 
     namespace: str | None = None
@@ -72,7 +71,6 @@ class LifecycleOptions:
     own_pod: str = ""
     allowed_nodes: tuple[str, ...] = ()
     allow_control_plane: bool = False
-    dry_run: bool = False
 
 
 class Dependencies:
@@ -129,15 +127,9 @@ class Dependencies:
 
         # Readers.
         reader_args = (self.heartbeats, clock, settings.power_off_wait, IdentityChecker.from_cache(cache))
-        self.snapshots = CachedSnapshotReader(
-            cache, *reader_args, dry_run=options.dry_run, probed_slots=self.probed_slots
-        )
+        self.snapshots = CachedSnapshotReader(cache, *reader_args, probed_slots=self.probed_slots)
         self.uncached_snapshots = UncachedSnapshotReader(
-            client,
-            *reader_args,
-            cached_slots=self.cached.slots,
-            dry_run=options.dry_run,
-            probed_slots=self.probed_slots,
+            client, *reader_args, cached_slots=self.cached.slots, probed_slots=self.probed_slots
         )
         self.operator = RunningOperatorState(self, options.namespace, schedules, intent_rows)
 

@@ -49,4 +49,3 @@ LOCK_UNREADABLE: Final = "LockUnreadable"
 ANNOTATION_UNREADABLE: Final = "AnnotationUnreadable"
 FROZEN: Final = "Frozen"
 UNFROZEN: Final = "Unfrozen"
-DRY_RUN: Final = "DryRun"  # In a dry run: the action that the operator would take.

@@ -69,7 +69,7 @@ def _host_problems(host: SlotSnapshot, inputs: IntentInput) -> Iterator[str]:
         entry.message for entry in find_obstacles(state, host.now, inputs.settings) if entry.kind not in ignored
     )
     yield from (entry.message for entry in slot.status.conditions if entry.type in _CONFIG_ERRORS)
-    if pause := find_active_freeze(host.group, host.now, dry_run=False) or host.power_cut:
+    if pause := find_active_freeze(host.group, host.now) or host.power_cut:
         yield pause.message
     if objection := inputs.operator.schedule_objection(host, claim if is_claimed else None):
         yield objection
@@ -138,7 +138,7 @@ def dependency_intent(inputs: IntentInput) -> Intent:
         return Intent(request=None if any(_host_problems(host, inputs)) else request, recheck_at=recheck_at)
     if claim is None or not claim.wants_machine or source_of(claim) is not DEPENDENCY:
         return Intent()
-    release = Release(Reason.EXPIRED, "no machine that depends on it is requested", _why_claim_is_kept(inputs))
+    release = Release(Reason.EXPIRED, is_delayed=_is_claim_kept(inputs))
     return Intent(release=release, recheck_at=recheck_at)
 
 
@@ -152,26 +152,26 @@ def _requests_host(dependent: SlotSnapshot, inputs: IntentInput) -> bool:
     return may_power_on(claim) and not (
         dependent.power_cut
         or unreadable_keep_off(dependent.slot)
-        or find_active_freeze(dependent.group, dependent.now, dry_run=False)
+        or find_active_freeze(dependent.group, dependent.now)
         or any(entry.type in _CONFIG_ERRORS for entry in dependent.slot.status.conditions)
         or find_host_problem(dependent, inputs, except_host=inputs.snapshot.slot.name)
     )
 
 
-def _why_claim_is_kept(inputs: IntentInput) -> str:
-    """Return why a running host keeps a claim that no dependent requests, or ""."""
+def _is_claim_kept(inputs: IntentInput) -> bool:
+    """Return whether a running host keeps a claim that no dependent requests."""
     host = inputs.snapshot
     if not host.is_running:
-        return ""
-    if name := find_running_dependent(host, inputs.settings):
-        return f"machine {name} may still be on"
+        return False
+    if find_running_dependent(host, inputs.settings):
+        return True
     if host.slot.spec.probe is not None and _stays_unusable(host, inputs):
-        return str(host.unusable_reason)  # The failed probe may be why the dependent's claim has ended.
+        return True  # The failed probe may be why the dependent's claim has ended.
     for dependent in host.dependents:
         needed = filter(None, (dependent.slot, *map(dependent.related_slot, dependent.slot.spec.depends_on)))
         if is_under_test(dependent.slot) or any(_has_just_failed(slot, host.now) for slot in needed):
-            return f"machine {dependent.slot.name} may be started again"
-    return ""
+            return True  # The dependent may be started again.
+    return False
 
 
 def _has_just_failed(slot: Node, now: datetime) -> bool:
@@ -191,4 +191,4 @@ def unavailable_host_intent(inputs: IntentInput) -> Intent:
     has_choice = source is WAKE_ON_DEMAND or source.is_background or claim.spec.requested_by == AUTOSCALER.requested_by
     is_waiting = claim.is_starting_up and claim.status.power_requested_at is None and not snapshot.is_running
     problem = find_host_problem(snapshot, inputs) if has_choice and is_waiting else ""
-    return Intent(release=Release(Reason.CANCELLED_BY_DECREASE, problem) if problem else None)
+    return Intent(release=Release(Reason.CANCELLED_BY_DECREASE) if problem else None)

@@ -1,6 +1,6 @@
 """What a claim source wants for a slot. `controllers/intents.py` lists the function of each source.
 
-An intent function only reads. The source's controller, the handover, dry run and `explain` all rely on its answer.
+An intent function only reads. The source's controller, the handover and `explain` all rely on its answer.
 """
 
 from __future__ import annotations
@@ -29,13 +29,11 @@ class Release:
 
     Attributes:
         reason: The `status.reason` of the completed claim. It must be one of `RELEASE_REASONS`.
-        cause: The explanation for users, worded to follow "because".
-        delay: What the release still waits for, or "" if it is due now.
+        is_delayed: The release is not due yet, for example because of a freeze.
     """
 
     reason: Reason
-    cause: str
-    delay: str = ""
+    is_delayed: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,7 +57,7 @@ class Intent:
     @property
     def due_release(self) -> Release | None:
         """The release, unless it is delayed."""
-        return self.release if self.release and not self.release.delay else None
+        return self.release if self.release and not self.release.is_delayed else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,7 +148,5 @@ def expiry_intent(snapshot: SlotSnapshot, claim: NodeClaim) -> Intent:
         return Intent(recheck_at=claim.spec.expires_at if claim.wants_machine else None)
     if extension_end := cordon_extension_end(claim, snapshot.node, snapshot.now):
         return Intent(recheck_at=extension_end)
-    freeze, delay = snapshot.freeze, ""
-    if snapshot.must_postpone_release(claim):
-        delay = freeze.message if freeze else claim.spec.unsupported_reason
-    return Intent(release=Release(Reason.EXPIRED, "it has expired", delay), recheck_at=freeze.until if freeze else None)
+    release = Release(Reason.EXPIRED, is_delayed=snapshot.must_postpone_release(claim))
+    return Intent(release=release, recheck_at=snapshot.freeze.until if snapshot.freeze else None)

@@ -2,7 +2,7 @@
 
 | Cause | The pause ends |
 |---|---|
-| A freeze or a dry run | with the freeze or dry run |
+| A freeze | with the freeze |
 | A power cut, an unreadable keep-off or a wait for a host, unless the power-on command was sent | with its cause |
 | A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_WAIT` |
 | The claim found its machine running, and the Node cannot accept pods | when the Node can accept pods |

@@ -55,7 +55,6 @@ class SlotObjects:
         power_off_wait: Seconds for which a machine may still appear to be on after its shutdown Job ended.
         identity: Whether the Node belongs to this slot's physical machine.
         schedules: The ScheduledMachines that refer to the slot.
-        dry_run: Whether the operator runs in dry-run mode.
         awaits_probe: `status.probe` is not the latest result of this process, for example after a restart.
         dependent_names: The other slots that list this slot in `spec.dependsOn`.
     """
@@ -71,7 +70,6 @@ class SlotObjects:
     power_off_wait: float
     identity: IdentityCheck = field(default_factory=IdentityCheck)
     schedules: tuple[ScheduledMachine, ...] = ()
-    dry_run: bool = False
     awaits_probe: bool = False
     dependent_names: tuple[str, ...] = ()
 
@@ -124,8 +122,8 @@ class SlotObjects:
 
     @cached_property
     def freeze(self) -> ActiveFreeze | None:
-        """The freeze or dry run that forbids powering, draining and cordoning the machine, or None."""
-        return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
+        """The freeze that forbids powering, draining and cordoning the machine, or None."""
+        return find_active_freeze(self.group, self.now)
 
     @cached_property
     def keep_off(self) -> KeepOff | None:

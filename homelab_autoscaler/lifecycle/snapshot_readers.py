@@ -124,10 +124,9 @@ class CachedSnapshotReader:
         power_off_wait: float,
         identity_checker: IdentityChecker,
         *,
-        dry_run: bool = False,
         probed_slots: ProbedSlots | None = None,
     ) -> None:
-        self._dry_run, self._probed_slots = dry_run, probed_slots
+        self._probed_slots = probed_slots
         self.identity_checker = identity_checker
         self._slots = cache.lister(Node)
         self._groups = cache.lister(Group)
@@ -160,7 +159,6 @@ class CachedSnapshotReader:
             power_off_wait=self._power_off_wait,
             identity=self.identity_checker.check(slot, node),
             schedules=tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}")),
-            dry_run=self._dry_run,
             awaits_probe=_awaits_probe(slot, self._probed_slots),
             dependent_names=find_dependents(slot, self._slots.by_index(INDEX_HOST, f"{namespace}/{name}")),
             read_related=partial(self.read, namespace),
@@ -180,7 +178,6 @@ class UncachedSnapshotReader:
         clock: The operator's clock.
         power_off_wait: The settle time after a shutdown Job, in seconds.
         identity_checker: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
-        dry_run: Whether the operator runs in dry run mode.
         probed_slots: The results of this process. With None, the stored `status.probe` is trusted.
         cached_slots: Saves listing all slots to find the dependents. The operator starts only slots in its cache.
     """
@@ -193,11 +190,10 @@ class UncachedSnapshotReader:
         power_off_wait: float,
         identity_checker: IdentityChecker,
         *,
-        dry_run: bool = False,
         probed_slots: ProbedSlots | None = None,
         cached_slots: Lister[Node] | None = None,
     ) -> None:
-        self._dry_run, self._probed_slots = dry_run, probed_slots
+        self._probed_slots = probed_slots
         self._client, self._cached_slots = client, cached_slots
         self.identity_checker = identity_checker
         self._heartbeats = heartbeats
@@ -230,7 +226,6 @@ class UncachedSnapshotReader:
             power_off_wait=self._power_off_wait,
             identity=self.identity_checker.check(slot, node),
             schedules=schedules,
-            dry_run=self._dry_run,
             awaits_probe=_awaits_probe(slot, self._probed_slots),
             dependent_names=self._find_dependents(slot),
             read_related=partial(self.read, namespace),

@@ -1,6 +1,6 @@
 """Decides when each machine of a pool gets its next maintenance wake, or what blocks it.
 
-The functions are pure. The controller, dry run and `explain` all call them. See docs/design/maintenance-wake.md.
+The functions are pure. The controller and `explain` both call them. See docs/design/maintenance-wake.md.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstac
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import locked_until
 from homelab_autoscaler.claim.sources import AUTOSCALER, MAINTENANCE, is_in_target
-from homelab_autoscaler.lifecycle.intent import Intent, expiry_intent
+from homelab_autoscaler.lifecycle.intent import Intent
 from homelab_autoscaler.maintenance.record import INTERRUPTIONS, current_record, is_wake
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
@@ -64,15 +64,13 @@ class NextWake:
 
 
 def maintenance_intent(is_autoscaler_connected: Callable[[Group], bool], inputs: IntentInput) -> Intent:
-    """Start a wake that is due, or end the one that is running."""
+    """Start a wake that is due, or leave the machine of a running wake to Cluster Autoscaler."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     if snapshot.group is not None and _continues_shed_wake(snapshot):
         return Intent(successor=ClaimRequest(MAINTENANCE, snapshot.group.spec.max_node_provision_time))
     if claim is None or not claim.active or not is_wake(claim):
         return wake_intent(inputs)
-    successor = autoscaler_request(is_autoscaler_connected, inputs)
-    spec = claim.spec.model_copy(update={"expires_at": claim.spec.expires_at or expiry_to_set(snapshot)})
-    return replace(expiry_intent(snapshot, claim.model_copy(update={"spec": spec})), successor=successor)
+    return Intent(successor=autoscaler_request(is_autoscaler_connected, inputs))
 
 
 def _continues_shed_wake(snapshot: SlotSnapshot) -> bool:
@@ -88,7 +86,7 @@ def wake_intent(inputs: IntentInput) -> Intent:
     """Request the machine if its wake starts now. The claim gets its expiry when the machine is ready."""
     snapshot, group, wake = inputs.snapshot, inputs.snapshot.group, next_wake(inputs.snapshot, inputs.settings)
     if wake is None or group is None or not wake.should_start(snapshot.now):
-        return Intent(recheck_at=wake.at if wake else None)
+        return Intent()
     uninterrupted = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
     if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in uninterrupted):
         return Intent()  # A claim has only just ended. That is recorded first, and postpones the wake.
@@ -214,9 +212,9 @@ def _retry_at(snapshot: SlotSnapshot, record: MaintenanceRecord, spec: Maintenan
 
 
 def _slot_blocker(snapshot: SlotSnapshot, group: Group, settings: Settings) -> str:
-    """Return why the slot may not be claimed for maintenance now, or "". A dry run does not count."""
+    """Return why the slot may not be claimed for maintenance now, or ""."""
     slot, now = snapshot.slot, snapshot.now
-    if not snapshot.is_reclaimed and (freeze := find_active_freeze(group, now, dry_run=False)):
+    if not snapshot.is_reclaimed and (freeze := find_active_freeze(group, now)):
         return freeze.message
     inputs = AvailabilityInput(slot, snapshot.claims, snapshot.jobs, snapshot.node, snapshot.is_reclaimed, group=group)
     if obstacle := next(find_obstacles(inputs, now, settings), None):

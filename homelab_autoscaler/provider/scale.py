@@ -29,7 +29,7 @@ from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Sequence
 
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.provider.state.pool import NodeRef, PoolState
@@ -88,7 +88,6 @@ class Scaler:
                     read_at = self._clock.monotonic()
                     view = self._read_group(group_id)
                     self._check_can_grow(view, delta)
-                    _reject_in_dry_run(view, "claim and power on", (slot.name for slot in view.free[:delta]))
                     self._claim_slots(view, delta, read_at, new_claims)
                 _check_client_is_waiting(group_id, is_active)
             except BaseException as error:
@@ -138,7 +137,6 @@ class Scaler:
             claims = list(claims_by_uid.values())
             to_release = [claim for claim in claims if claim.wants_machine]
             self._check_can_shrink(view, to_release)
-            _reject_in_dry_run(view, "release", (claim.slot_name for claim in claims))
             failures: list[str] = []
             for claim in claims:
                 try:
@@ -172,7 +170,6 @@ class Scaler:
             unregistered = [claim for claim in requested if not view.has_registered_node(claim)]
             unregistered = [claim for claim in unregistered if _reason_to_keep(view, claim) is None]
             autoscaler_claims = [claim for claim in unregistered if source_of(claim).cancelled_first]
-            _reject_in_dry_run(view, "release", (claim.slot_name for claim in (autoscaler_claims or unregistered)))
             try:
                 released = self._cancel_claims(view, autoscaler_claims, -delta)
                 if not released:
@@ -272,8 +269,8 @@ class Scaler:
     def _check_can_shrink(self, view: GroupView, to_release: Sequence[NodeClaim]) -> None:
         """Reject a deletion that would go below minSize. Claims without a node can always be deleted.
 
-        Also reject the deletion during a freeze or dry run, because the machine would stay on. After the error, the
-        autoscaler removes its taint from the node, so pods can use the node again.
+        Also reject the deletion during a freeze, because the machine would stay on. After the error, the autoscaler
+        removes its taint from the node, so pods can use the node again.
         """
         registered = [claim for claim in to_release if view.has_registered_node(claim)]
         if registered and view.freeze is not None:
@@ -367,13 +364,6 @@ def _reason_to_keep(view: GroupView, claim: NodeClaim) -> str | None:
 def _creation_order(claim: NodeClaim) -> tuple[str, str]:
     created = claim.metadata.creation_timestamp
     return (format_time(created) if created else "", claim.name)
-
-
-def _reject_in_dry_run(view: GroupView, action: str, slot_names: Iterable[str]) -> None:
-    """In a dry run, raise an error that describes the action. The service publishes it as an event."""
-    if view.is_dry_run and (machines := ", ".join(slot_names)):
-        message = f'group "{view.id}": would {action} {machines}; the operator is in dry-run mode'
-        raise CallError(ErrorCode.FAILED_PRECONDITION, message)
 
 
 def _check_client_is_waiting(group_id: str, is_active: Callable[[], bool]) -> None:

@@ -69,7 +69,6 @@ class ProviderOptions:
         client_ca: PEM file with the CA of client certificates.
         call_timeout: Seconds allowed for a call that uses the API server. The autoscaler waits 5 by default.
         certificate_check_interval: Seconds between certificate checks.
-        dry_run: The operator does not power any machine on or off.
     """
 
     address: str = DEFAULT_ADDRESS
@@ -82,7 +81,6 @@ class ProviderOptions:
     client_ca: str | None = None
     call_timeout: float = 4.0
     certificate_check_interval: float = 3600.0
-    dry_run: bool = False
 
     def __post_init__(self) -> None:
         """Reject incomplete or contradictory TLS settings."""
@@ -120,7 +118,7 @@ class ProviderServer:
         registry: CollectorRegistry | None = None,
     ) -> None:
         self.options = options
-        self.pool = PoolState(client, cache, clock, settings, namespace, dry_run=options.dry_run)
+        self.pool = PoolState(client, cache, clock, settings, namespace)
         self.scaler = Scaler(client, self.pool, clock, settings)
         self.leader_label = LeaderLabel.from_environment(client)
         self.call_tracker = AutoscalerCallTracker(clock)

@@ -2,7 +2,7 @@
 
 A user freezes a pool with an annotation on its Group. The annotation includes the end time. An unreadable annotation
 freezes the pool until it is fixed or removed, because the user may be about to cut the power or open a machine. A pool
-is also frozen in dry run mode, and while its Group has a setting that only a newer version of the operator supports.
+is also frozen while its Group has a setting that only a newer version of the operator supports.
 
 `lifecycle/pause.py` pauses the timers of claims during a freeze. See docs/design/state-machine.md.
 """
@@ -36,7 +36,6 @@ class FreezeCause(StrEnum):
     FROZEN = "Frozen"
     UNREADABLE = "FreezeUnreadable"
     NEWER_SCHEMA = "NewerSchema"
-    DRY_RUN = "DryRun"
 
 
 @dataclass(frozen=True)
@@ -91,17 +90,8 @@ class ActiveFreeze:
         return ". ".join(part for part in (self.message, effect, self.fix) if part)
 
 
-def find_active_freeze(group: Group | None, now: datetime, *, dry_run: bool = False) -> ActiveFreeze | None:
-    """Return the freeze that applies to the pool now, or None.
-
-    Args:
-        group: The pool's Group.
-        now: The current time.
-        dry_run: The operator runs in dry run mode, which freezes every pool.
-    """
-    if dry_run:
-        fix = "To leave dry-run mode, set the Helm value dryRun=false, or remove the flag --dry-run"
-        return ActiveFreeze(FreezeCause.DRY_RUN, "the operator is in dry-run mode", fix=fix)
+def find_active_freeze(group: Group | None, now: datetime) -> ActiveFreeze | None:
+    """Return the freeze that applies to the pool now, or None."""
     if group is not None and group.spec.unsupported_reason:
         message = f"pool {group.name} is frozen: {group.spec.unsupported_reason}. {UNREADABLE_FIX}"
         return ActiveFreeze(FreezeCause.NEWER_SCHEMA, message)

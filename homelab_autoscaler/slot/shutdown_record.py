@@ -67,7 +67,7 @@ class ShutdownRecord(RecordWithDefaults):
     drain_started_at: Time | None = None
     """When the drain began. The timeout counts from here."""
     drain_paused: Flag = False
-    """A freeze or dry run has paused the drain. Its timeout starts again afterwards."""
+    """A freeze has paused the drain. Its timeout starts again afterwards."""
     drain_timeout: Duration | None = None
     """The claim's own drain timeout. If absent, the pool's applies."""
     drain_forced_at: Time | None = None

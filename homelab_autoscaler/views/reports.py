@@ -25,7 +25,6 @@ from homelab_autoscaler.views.energy import EnergyPeriod, EnergyUsage, Figures, 
 from homelab_autoscaler.views.history import status_timeline
 from homelab_autoscaler.views.models import ClaimReport, EnergyReport, MachineReport, Problem, ScheduleReport
 from homelab_autoscaler.views.slot_summary import summarize_slot
-from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -109,7 +108,7 @@ def _is_available(machine: MachineObjects, slot_schedules: SlotSchedules, settin
         machine.group is not None
         and not any(find_obstacles(availability, now, settings))
         and slot_schedules.find_closed(machine.schedules, now) is None
-        and find_active_freeze(machine.group, now, dry_run=is_pool_in_dry_run(machine.group)) is None
+        and find_active_freeze(machine.group, now) is None
     )
 
 

@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
-from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
-from homelab_autoscaler.slot.freeze import FreezeCause
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Cache, Client, Clock
@@ -147,13 +146,6 @@ def list_if_served(client: Client, kind: type[T], namespace: str | None) -> tupl
         return tuple(client.list(kind, namespace).items)
     except KindNotServedError:
         return ()
-
-
-def is_pool_in_dry_run(group: Group | None) -> bool:
-    """Return whether the pool's status reports that the operator runs in dry-run mode."""
-    conditions = group.status.conditions if group is not None else ()
-    frozen = next((entry for entry in conditions if entry.type == GroupCondition.FROZEN), None)
-    return frozen is not None and frozen.status == "True" and frozen.reason == FreezeCause.DRY_RUN
 
 
 def is_unreconciled(slot: Node) -> bool:

@@ -17,7 +17,6 @@ from upstream.homelab_state import PreviousController, create_node_of_sleeping_m
 from homelab_api import names
 from homelab_api.conditions import find_condition
 from homelab_api.core import CoreNode
-from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.commands import doctor
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
@@ -116,17 +115,14 @@ class Migration:
         self.run(STOP + REMOVE + INSTALL + "kubectl wait crd --all --for=condition=Established --timeout=80s")
 
     def manager(self):
-        """Run the operator as a local process, in the mode that the release sets."""
+        """Run the operator as a local process."""
         service = {"spec": {"type": "ExternalName", "externalName": "localhost", "ipFamilies": None}}
         self.world.kubectl("patch", "service", WEBHOOK, "-n", OPERATOR_NAMESPACE, "-p", json.dumps(service))
         hooks = self.run(f"kubectl get validatingwebhookconfiguration {MANAGER} -o jsonpath='{{.webhooks[*].name}}'")
         client_config = {"service": {"port": self.world.webhook_port}}
         patch = {"webhooks": [{"name": name, "clientConfig": client_config} for name in hooks.split()]}
         self.world.kubectl("patch", "validatingwebhookconfiguration", MANAGER, "-p", json.dumps(patch))
-        deployment = self.world.client.get(Deployment, MANAGER, OPERATOR_NAMESPACE)
-        return self.world.manager(
-            *(flag for flag in deployment.spec.template.spec.containers[0].args if "dry-run" in flag)
-        )
+        return self.world.manager()
 
     def failed_checks(self):
         output = CliRunner().invoke(doctor.app, ["--no-probe", "-ojson", "--kubeconfig", self.world.kubeconfig]).stdout
@@ -160,15 +156,11 @@ def test_a_release_adopts_running_machines_and_keeps_the_others_wakeable(world, 
         assert "manifests migrate" in rejected.stderr
         migration.run(APPLY)
         pool.until("each slot has a status", lambda: all(pool.slot(name).status.display_status for name in machines))
-        pool.until("the adoption is announced", lambda: "would adopt" in migration.run(STATUS))
-        assert "power off" not in migration.run(STATUS)
+        assert "frozen until" in migration.run(STATUS.replace("MACHINE", ready))
         migration.run(CLAIM.replace("MACHINE", ready))
-        assert claims() == {ready: ("Manual", "pending")}
-    assert migration.run(f"kubectl get secrets -n {POOLS_NAMESPACE} -o name").split() == ["secret/bmc"]
-
-    # Helm cannot change the redirected Service back, so let it create a new one.
-    migration.run(f"kubectl delete service {WEBHOOK} -n {OPERATOR_NAMESPACE}\n{ENABLE}")
-    with migration.manager():
+        assert claims().keys() == {ready}
+        assert migration.run(f"kubectl get secrets -n {POOLS_NAMESPACE} -o name").split() == ["secret/bmc"]
+        migration.run(ENABLE)
         pool.until("both are ready", lambda: claims() == {ready: ("Manual", "ready"), draining: ("Adopt", "ready")})
         assert migration.failed_checks() == {}
         assert find_condition(pool.slot(asleep).status.conditions, "NodeKept").reason == "StorageUnknown"

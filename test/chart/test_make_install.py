@@ -216,7 +216,7 @@ def interrupt_last_revision(status):
 
 @pytest.mark.exhaustive
 def test_a_release_continues_from_each_helm_status_and_keeps_its_values(install):
-    values = "--set=dryRun=true,image.repository=old.example/operator,image.tag=old"
+    values = "--set=nodes.allowControlPlane=true,image.repository=old.example/operator,image.tag=old"
     helm("install", MANAGER, str(CHART), "--create-namespace", values)
     for number, status in enumerate(("pending-install", "pending-upgrade", "failed")):
         interrupt_last_revision(status)
@@ -227,7 +227,7 @@ def test_a_release_continues_from_each_helm_status_and_keeps_its_values(install)
         image, arguments = deployed()
         assert image.startswith(REPOSITORY)
         assert image.endswith(digest)
-        assert arguments & {"--dry-run", "--wake-on-lan"} == {"--dry-run"}
+        assert arguments & {"--allow-control-plane", "--wake-on-lan"} == {"--allow-control-plane"}
 
     # The uninstall check fails, because its pod cannot start.
     helm("upgrade", MANAGER, str(CHART), "--reuse-values", f"--set=image.repository={UNREACHABLE}")
@@ -239,7 +239,7 @@ def test_a_release_continues_from_each_helm_status_and_keeps_its_values(install)
 
     helm("uninstall", MANAGER, "--keep-history")
     install(REPOSITORY, SECOND)
-    assert deployed()[1] & {"--dry-run", "--wake-on-lan"} == {"--wake-on-lan"}
+    assert deployed()[1] & {"--allow-control-plane", "--wake-on-lan"} == {"--wake-on-lan"}
 
 
 @pytest.mark.exhaustive

@@ -67,6 +67,10 @@ def test_machine_in_two_groups_is_rejected():
     assert "groups.one.machines and groups.two.machines" in render({"groups": {"one": group, "two": group}}).stderr
 
 
+def test_unknown_value_is_rejected():
+    assert "dryRun" in render({"dryRun": True}).stderr
+
+
 def test_a_release_adopts_running_machines_and_keeps_them_on_after_uninstall(tmp_path):
     (tmp_path / "charts").symlink_to(ROOT / "charts")
     (install,) = documented_commands(PAGE, "helm upgrade")

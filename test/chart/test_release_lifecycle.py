@@ -187,7 +187,7 @@ def test_documented_migration_from_kustomize_keeps_existing_objects(world, tmp_p
     upgrade = documented_commands("getting-started/install.md", "helm upgrade")[-1].replace("CHART", str(CHART))
     world.shell(f"{upgrade} --set uninstall.force=true", tmp_path)
     assert container(world).image.endswith(":taken")
-    assert "--dry-run" in container(world).args
+    assert "--wake-on-lan" in container(world).args
     assert before <= object_uids(world)
     world.shell(*documented_commands("guides/uninstall.md", "helm uninstall"))
     assert not world.client.list(Deployment, OPERATOR_NAMESPACE).items

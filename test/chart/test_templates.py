@@ -193,7 +193,7 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
 
 def test_permissions_and_policies_follow_the_values(render):
     flags = "--allowed-service-account=power-*,--allowed-secret,*-ipmi,--allowed-secret=*-ssh"
-    values = ["certManager.enabled=true", "clusterAPI.enabled=true", "clusterAPI.namespaces={lab}", "dryRun=true"]
+    values = ["certManager.enabled=true", "clusterAPI.enabled=true", "clusterAPI.namespaces={lab}"]
     values += ["nodes.allowControlPlane=true", "nodes.allowed={worker-*}"]
     manifests = objects(*render(*values, f"extraArgs={{{flags}}}"))
 
@@ -206,7 +206,6 @@ def test_permissions_and_policies_follow_the_values(render):
     assert expressions("nodes")["allowControlPlane"] == "true"
     assert expressions("nodes")["allowedNodes"] == '["worker-*"]'
     assert expressions("cluster-api")["allowedNamespaces"] == '["lab"]'
-    assert expressions("dry-run", "matchConditions")["is-dry-run"] == "true"
     assert "validatingwebhookconfigurations" not in str(manifests["ClusterRole", None, MANAGER])
 
 
@@ -315,6 +314,7 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         (f"{HTTP_ROUTE},{GATEWAY},webUI.plaintext=true,webUI.httpRoute.caConfigMap=ca", "Remove one of the two"),
         ("homeAssistant.broker=mqtt://user:password@mqtt.lan", "homeAssistant/broker"),
         ("image.tag=1234567", "want string"),
+        ("dryRun=true", "dryRun"),
         ("allNamespaces.namespaces={attic}", "Set allNamespaces.enabled"),
     ],
 )

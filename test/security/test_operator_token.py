@@ -13,7 +13,6 @@ from homelab_api import names
 from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_autoscaler.install.policies.operator import (
     CLUSTER_API_POLICY,
-    DRY_RUN_POLICY,
     FIELDS_POLICY,
     NAMES_POLICY,
     cluster_api_policy,
@@ -133,16 +132,16 @@ def thief(cluster, admin):
 
 @pytest.fixture
 def configure(cluster, admin):
-    """Return a function that replaces the first variables or conditions of a policy until the test ends."""
+    """Return a function that replaces the first variables of a policy until the test ends."""
     originals = {}
 
-    def replace(policy, *expressions, field="variables"):
+    def replace(policy, *expressions):
         path = f"{ADMISSION}/validatingadmissionpolicies/{policy}"
-        entries = admin.get(path)["spec"][field]
-        originals.setdefault(path, {field: copy.deepcopy(entries)})
+        entries = admin.get(path)["spec"]["variables"]
+        originals.setdefault(path, {"variables": copy.deepcopy(entries)})
         for entry, expression in zip(entries, expressions, strict=False):
             entry["expression"] = expression
-        admin.patch(path, {"spec": {field: entries}})
+        admin.patch(path, {"spec": {"variables": entries}})
         cluster.wait_for_policies()
 
     yield replace
@@ -319,7 +318,8 @@ def test_token_can_only_disable_a_schedule(thief, admin, version):
     admin.create(collection, {**head, "metadata": {"name": f"token-{version}"}, "spec": spec})
     path = f"{collection}/token-{version}"
     disable, enable = (
-        [fivespot.enabled_patch([field], enabled=value) for field in fivespot.EnabledField] for value in (False, True)
+        [fivespot.enabled_patch(["variables"], enabled=value) for field in fivespot.EnabledField]
+        for value in (False, True)
     )
     assert_all(ACCEPTED, thief, "PATCH", path, disable)
     admin.patch(path, fivespot.enabled_patch(list(fivespot.EnabledField), enabled=False))
@@ -383,16 +383,6 @@ def test_node_writes_follow_the_consent_and_the_name_patterns(thief, admin, conf
     assert [outcome(thief, "DELETE", f"{path}/token") for path in pods.values()] == [NODES_POLICY, ACCEPTED, ACCEPTED]
     for path in pods.values():
         admin.delete(f"{path}/token", {"gracePeriodSeconds": 0})
-
-
-def test_token_cannot_touch_machines_or_pods_in_a_dry_run(thief, configure):
-    configure(DRY_RUN_POLICY, "true", field="matchConditions")
-    own_pod = f"{OWN}/pods/{MANAGER_POD}"
-    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": MANAGER_POD}}
-    assert outcome(thief, "POST", f"{own_pod}/eviction", eviction) == DRY_RUN_POLICY
-    assert outcome(thief, "POST", jobs_path(), job()) == DRY_RUN_POLICY
-    assert_all(DRY_RUN_POLICY, thief, "PATCH", WORKER, WORKER_CHANGES)
-    assert outcome(thief, "PATCH", own_pod, {"metadata": {"labels": {names.LABEL_LEADER: "false"}}}) == ACCEPTED
 
 
 @pytest.mark.usefixtures("thief")

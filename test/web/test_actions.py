@@ -189,18 +189,6 @@ def test_errors_before_the_handler_are_json_too(homelab, port, alice):
     assert claims(homelab, "rack-4") == []
 
 
-def test_claim_in_a_dry_run_warns_that_nothing_is_powered_on(homelab, alice, machine):
-    condition = {
-        "type": "Frozen",
-        "status": "True",
-        "reason": "DryRun",
-        "message": "",
-        "lastTransitionTime": homelab.ago(0),
-    }
-    homelab.report("Group", machine, {"conditions": [condition]})
-    assert "until the dry run ends" in alice.act(f"machines/homelab/{machine}/claim").json["warnings"][0]
-
-
 def test_local_times_around_daylight_saving_changes_are_not_guessed_early():
     now, year = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=366)
     repeated = ClaimBody.parse({"until": "2026-10-25T02:30", "timeZone": ZONE})

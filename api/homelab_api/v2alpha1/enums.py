@@ -108,7 +108,7 @@ class DisplayStatus(StrEnum):
     POWERING_OFF = "PoweringOff"
     """The operator is powering the machine off, or is waiting to confirm that it is off."""
     KEPT_ON = "KeptOn"
-    """The machine has no claim but stays on, for example because of a freeze or a dry run."""
+    """The machine has no claim but stays on, for example because of a freeze."""
     RECLAIMED = "Reclaimed"
     """The machine's owner has taken it out of the cluster."""
     UNMANAGED = "Unmanaged"

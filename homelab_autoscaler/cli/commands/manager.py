@@ -41,9 +41,6 @@ _advanced: Final = partial(_flag, heading=ADVANCED_HEADING)
 @with_settings_flags
 def manager(
     *,
-    dry_run: Annotated[
-        bool, _flag(None, "Report power operations, but do not change any machine, node or Job.", "--dry-run")
-    ] = False,
     kubeconfig: Annotated[
         str | None,
         _cluster("FILE", "Kubeconfig file.", show_default="$KUBECONFIG, the pod's ServiceAccount, ~/.kube/config"),
@@ -274,8 +271,8 @@ def manager(
     Exit codes: 0 after a requested stop, 1 if the operator cannot continue, 2 if a flag or the kubeconfig is invalid.
 
     Examples:
-        # From your computer, report what the operator would do
-        homelab-autoscaler manager --namespace homelab-pools --dry-run
+        # Run the operator on your computer, if none runs in the cluster
+        homelab-autoscaler manager --namespace homelab-pools
     """
     configure_logs(log_level, log_format)
     if namespace and all_namespaces:
@@ -329,7 +326,6 @@ def manager(
             cluster_api=cluster_api,
             workload_clusters=workload_clusters,
             time_factor=time_factor,
-            dry_run=dry_run,
             notifications=NotificationFlags(notify_url, notify_url_file, notify_format),
             prometheus_servers=parse_prometheus_servers(prometheus_server or (), prometheus_credentials),
             ups_servers=parse_ups_servers(ups_server or ()),

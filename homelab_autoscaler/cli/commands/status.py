@@ -43,7 +43,6 @@ from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.demand import describe_unserved_pods, wake_on_demand_report
 from homelab_autoscaler.views.snapshot import (
     PoolSnapshot,
-    is_pool_in_dry_run,
     read_pool_snapshot,
     read_remaining_objects,
 )
@@ -227,10 +226,10 @@ def _describe_counts(group: Group) -> str:
 
 
 def _freeze_note(group: Group, now: datetime) -> str:
-    """Return the suffix of a pool's summary line that reports a freeze or dry run, or ""."""
+    """Return the suffix of a pool's summary line that reports a freeze, or ""."""
     active_freeze, annotation = find_active_freeze(group, now), Freeze.read(group)
     if active_freeze is None:
-        return "; dry run" if is_pool_in_dry_run(group) else ""
+        return ""
     if active_freeze.cause is not FreezeCause.FROZEN or annotation is None or annotation.until is None:
         return for_terminal(f"; {active_freeze.message}")
     reason = f" ({sanitize_message(annotation.reason)})" if annotation.reason else ""
@@ -247,7 +246,6 @@ def _status_json(snapshot: PoolSnapshot) -> JsonObject:
             "requested": group.status.target,
             "health": group.status.health,
             "frozen": find_active_freeze(group, snapshot.at) is not None,
-            "dryRun": is_pool_in_dry_run(group),
             "wakeOnDemand": to_json(wake_on_demand_report(group)),
             "ups": to_json(ups_report(group)),
         }

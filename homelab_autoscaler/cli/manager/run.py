@@ -104,7 +104,6 @@ class ManagerFlags:
     wake_namespaces: tuple[str, ...] = ()
     wake_priority_cutoff: int = DEFAULT_PRIORITY_CUTOFF
     autoscaler: str = ""
-    dry_run: bool = False
     notifications: NotificationFlags = field(default_factory=NotificationFlags)
     prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
     ups_servers: Sequence[AllowedServer] = ()
@@ -162,7 +161,6 @@ def run_operator(flags: ManagerFlags) -> None:
             server=config.host,
             pools=pools_namespace or "all namespaces",
             time_factor=flags.time_factor,
-            dry_run=flags.dry_run,
         )
         run_process(manager, stop)
     except CommandError:
@@ -214,7 +212,6 @@ def _build_manager(
         workload_clusters=flags.workload_clusters,
         startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
         autoscaler_calls=provider.call_tracker if provider else None,
-        dry_run=flags.dry_run,
     )
     controllers = setup_controllers(manager, settings, controller_options)
     if flags.ports.metrics:
@@ -254,7 +251,6 @@ def _build_provider(
         certificate=ports.grpc_certificate,
         key=ports.grpc_key,
         client_ca=ports.grpc_client_ca,
-        dry_run=flags.dry_run,
     )
     return ProviderServer(
         manager.client,

@@ -68,7 +68,7 @@ _DEADLINE_PAUSED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
     True,
     "TimersPaused",
-    "A freeze, dry run, power cut or wait for a host has paused the claim. It gets its remaining time back afterwards.",
+    "A freeze, power cut or wait for a host has paused the claim. It gets its remaining time back afterwards.",
 )
 _DEADLINE_SET: Final = new_condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
 _DEADLINE_NOT_NEEDED: Final = new_condition(
@@ -118,23 +118,12 @@ def ending_intent(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings, 
     """Return whether the owning claim ends because of a keep-off, its expiry or the UPS. This writes nothing."""
     if snapshot.keep_off and claim.wants_machine:
         freeze = snapshot.freeze if snapshot.must_postpone_release(claim) else None
-        release = Release(
-            Reason.KEPT_OFF, f"the machine is {snapshot.keep_off.describe()}", freeze.message if freeze else ""
-        )
+        release = Release(Reason.KEPT_OFF, is_delayed=freeze is not None)
         return Intent(release=release, recheck_at=freeze.until if freeze else None)
     expiry = expiry_intent(snapshot, claim)
     if expiry.due_release is None and claim_to_shed(snapshot, settings, operator) is not None:
-        return Intent(release=Release(Reason.UPS_SHED, "the pool is being powered off in a power cut"))
+        return Intent(release=Release(Reason.UPS_SHED))
     return expiry
-
-
-def pause_in_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
-    """Pause the claim's timers. A dry run does nothing else with a claim."""
-    if not claim.wants_machine or claim.spec.unsupported_reason:
-        return
-    claim = deps.claim_status.update_observed_generation(_record_pause(deps, snapshot, claim))
-    if claim.is_starting_up:
-        _update_no_deadline_condition(deps, snapshot, claim)
 
 
 def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:

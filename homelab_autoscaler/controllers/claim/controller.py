@@ -10,7 +10,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode, Job
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.controllers.claim.active import ending_intent, pause_in_dry_run, reconcile_active
+from homelab_autoscaler.controllers.claim.active import ending_intent, reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
@@ -41,10 +41,6 @@ class ClaimReconciler:
             return Result(requeue_after=deps.settings.idle_resync)  # A condition of the slot reports the problem.
         if snapshot is not None and snapshot.awaits_probe:
             return Result(requeue_after=deps.settings.requeue_delay)
-        if deps.options.dry_run:
-            if snapshot is not None:
-                pause_in_dry_run(deps, snapshot, claim)
-            return Result(requeue_after=deps.settings.idle_resync)
         if _must_be_left_alone(snapshot, claim):
             requeue_at = None  # An event on the object and a condition of the slot report the problem.
         elif snapshot is None:

@@ -10,7 +10,6 @@ from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.availability import has_ended_during_boot
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.controllers.demand.mounts import WatchedMounts
-from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.idle import (
     is_left_on_by_expiry,
     is_only_idle,
@@ -44,16 +43,14 @@ class DemandIntent:
     Attributes:
         workloads: The cached pods and volumes.
         mounts: The mounts of standalone machines.
-        planned: The claims that the wake controller has left out because of a dry run, by the `key_of` their slots.
     """
 
     def __init__(self, workloads: Workloads, trigger: Trigger) -> None:
         self.workloads, self.mounts = workloads, WatchedMounts(workloads)
-        self.planned: dict[str, ClaimRequest] = {}
         self._trigger = trigger
 
     def __call__(self, inputs: IntentInput) -> Intent:
-        """Release an idle machine, keep one that a pod or `minSize` needs, or wake one for a pending pod."""
+        """Release an idle machine, or keep one that a pod or `minSize` needs."""
         snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
         if claim is not None and is_candidate(claim, snapshot.group):
             return self._idle_release(inputs, claim)
@@ -61,7 +58,7 @@ class DemandIntent:
         if successor is None and stays_on_for_pods(snapshot, inputs.settings):
             successor = pod_successor(snapshot, self._find_requester(inputs))
         successor = successor or self._keep_needed_machine(inputs)
-        return Intent(request=self.planned.get(key_of(snapshot.slot)), successor=successor)
+        return Intent(successor=successor)
 
     def _idle_release(self, inputs: IntentInput, claim: NodeClaim) -> Intent:
         view, now = self.workloads.view(), inputs.snapshot.now
@@ -75,7 +72,6 @@ class DemandIntent:
         )
         return Intent(
             release=candidate.release(now) if candidate else None,
-            recheck_at=now + timedelta(seconds=inputs.settings.retry_interval),  # Pods do not trigger a reconcile.
             booted_while_idle=booted_while_idle,
         )
 

@@ -16,13 +16,12 @@ from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
 from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, report_on
-from homelab_autoscaler.lifecycle.events import DRY_RUN
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Iterable
 
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.controllers.demand.workloads import Workloads
@@ -37,21 +36,10 @@ _NOT_READY_EVENT_SECONDS: Final = 3600.0
 
 
 class RolloutReconciler:
-    """Keeps the `RolloutRecord` of each slot with a kept Node up to date, and reports the rollouts that wait.
+    """Keeps the `RolloutRecord` of each slot with a kept Node up to date, and reports the rollouts that wait."""
 
-    Args:
-        planned: In a dry run, this gets the records by slot UID instead.
-    """
-
-    def __init__(
-        self,
-        deps: ControllerDependencies,
-        workloads: Workloads,
-        planned: dict[str, RolloutRecord],
-        enqueue_slot: Callable[[Request], None],
-    ) -> None:
+    def __init__(self, deps: ControllerDependencies, workloads: Workloads) -> None:
         self._deps, self._workloads = deps, workloads
-        self._planned, self._enqueue_slot = planned, enqueue_slot
         self._throttle = PlanThrottle(deps.clock, deps.settings)
         self._reported: set[tuple[str, str]] = set()
 
@@ -100,12 +88,7 @@ class RolloutReconciler:
     def _store(self, slot: Node, record: RolloutRecord | None) -> list[float]:
         """Write or remove the record. Return the delay of a retry, if any, so that other slots do not wait."""
         deps = self._deps
-        if deps.options.dry_run:
-            old, new = self._planned.get(slot.uid, RolloutRecord()), record or RolloutRecord()
-            self._planned[slot.uid] = new
-            if old.active.keys() != new.active.keys():
-                self._enqueue_slot(Request(slot.namespace, slot.name))
-        elif changes := RolloutRecord.changes(slot, record):
+        if changes := RolloutRecord.changes(slot, record):
             try:
                 patch_metadata(deps.client, slot, {"annotations": changes})
             except ApiError as error:
@@ -124,8 +107,6 @@ class RolloutReconciler:
             reason, message = events.WAKING_MACHINE, wait.message
             if wait.blocker:
                 reason, message = events.NO_MACHINE_TO_WAKE, f"{message}. {wait.fix}"
-            elif deps.options.dry_run:
-                reason, message = DRY_RUN, f"would wake machine {wait.slot.name}; the operator is in dry-run mode"
             for obj in {obj.uid: obj for obj in (wait.rollout.owner, *wait.rollout.pods[:1])}.values():
                 deps.recorder.event(obj, "Warning" if wait.blocker else "Normal", reason, message, once="/".join(key))
         return len(new) <= _MAX_REPORTS_PER_PLAN
@@ -135,13 +116,7 @@ def _has_record(slot: Node) -> bool:
     return RolloutRecord.annotation in slot.metadata.annotations
 
 
-def setup(
-    manager: Manager,
-    deps: ControllerDependencies,
-    workloads: Workloads,
-    planned: dict[str, RolloutRecord],
-    enqueue_slot: Callable[[Request], None],
-) -> None:
+def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) -> None:
     """Register the rollout controller. It reconciles nothing until a slot keeps its Node."""
 
     def requests(obj: KubeObject) -> list[Request]:
@@ -155,7 +130,7 @@ def setup(
         if workloads.is_used_by(_NAME) and (is_on_machine or obj is None or isinstance(obj, DaemonSetSummary)):
             controller.enqueue(_REQUEST)
 
-    reconciler = RolloutReconciler(deps, workloads, planned, enqueue_slot)
+    reconciler = RolloutReconciler(deps, workloads)
     builder = ControllerBuilder(manager, _NAME).watches(CoreNode, requests, in_informer_thread=True)
     for kind in (Group, Node, NodeClaim):
         predicate = pool_changed if kind is Group else None

@@ -27,7 +27,6 @@ from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machi
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, describe_deferred
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, report_on
-from homelab_autoscaler.lifecycle.events import DRY_RUN
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,
@@ -117,7 +116,6 @@ class WakeReconciler:
         if not (self._has_standalone_slots or self._is_in_use()):
             self._workloads.stop(_NAME)
             self._kinds = set()
-            self._share_plan(WakePlan())
             self._write_status(None, None)
             return Result()
         self._workloads.start(_NAME, with_devices=True)
@@ -130,15 +128,12 @@ class WakeReconciler:
         planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now(), self._room_waits)
         plan, self._room_waits = planner.plan(), planner.room_waits
         self._share_needs(view, planner.needs)
-        if deps.options.dry_run:
-            self._share_plan(plan)
-        else:
-            self._store_records(view, planner.records)
-            for claim in plan.cancels:
-                deps.claim_factory.release(claim, Reason.IDLE, only_pending=True)
-            deps.claim_factory.release_all(plan.abandoned, Reason.IDLE)
-            for slot in plan.powered_off:
-                complete_before_heartbeat_expires(deps, slot)
+        self._store_records(view, planner.records)
+        for claim in plan.cancels:
+            deps.claim_factory.release(claim, Reason.IDLE, only_pending=True)
+        deps.claim_factory.release_all(plan.abandoned, Reason.IDLE)
+        for slot in plan.powered_off:
+            complete_before_heartbeat_expires(deps, slot)
         delays = [deps.settings.idle_resync, *self._run_batch(plan)]
         pending = [pod for pod in view.unbound_pods if pod.state.unschedulable_since]
         uids = {pod.uid for pod in pending} | {pod.uid for pod, _ in (*plan.waiting, *plan.unmet)}
@@ -192,13 +187,12 @@ class WakeReconciler:
         pod_events = list(self._pod_events(plan))
         self._recorded &= {event.key for event in pod_events}
         new_events = [event for event in pod_events if event.key not in self._recorded]
-        wakes = [] if deps.options.dry_run else plan.wakes
-        if wakes or new_events:
+        if plan.wakes or new_events:
             self._batch_ends_at = self._batch_ends_at or now + deps.settings.wake_batch_window
             if now < self._batch_ends_at:
                 return [self._batch_ends_at - now]
         self._batch_ends_at = None
-        for wake in wakes:
+        for wake in plan.wakes:
             try:
                 deps.claim_factory.create(wake.slot, wake.request, read_at=None)
             except SlotUnavailableError as error:  # The caches are about to show the cause.
@@ -211,7 +205,7 @@ class WakeReconciler:
         for event in new_events[:_MAX_EVENTS_PER_BATCH]:
             self._record(event)
         self._write_status(_WATCHING, [pod.key for pod, _ in plan.unserved])
-        return [deps.settings.requeue_delay] if wakes or new_events[_MAX_EVENTS_PER_BATCH:] else []
+        return [deps.settings.requeue_delay] if plan.wakes or new_events[_MAX_EVENTS_PER_BATCH:] else []
 
     def _record(self, event: _PodEvent) -> None:
         # A blocker that comes back is reported again, so that the pod's latest event is true.
@@ -227,12 +221,9 @@ class WakeReconciler:
         for pod, claim in plan.waiting:
             if claim.is_starting_up or source_of(claim) is WAKE_ON_DEMAND:
                 yield _PodEvent(pod, events.WAKING_MACHINE, claim.uid, f"waking machine {claim.slot_name} for this pod")
-        for wake in () if self._deps.options.dry_run else plan.deferred:
+        for wake in plan.deferred:
             message = describe_deferred(wake.slot.name)
             yield from (_PodEvent(pod, events.WAKING_MACHINE, wake.slot.uid, message) for pod in wake.pods)
-        for wake in (*plan.wakes, *plan.deferred) if self._deps.options.dry_run else ():
-            message = f"would wake machine {wake.slot.name} for this pod; the operator is in dry-run mode"
-            yield from (_PodEvent(pod, DRY_RUN, wake.slot.uid, message) for pod in wake.pods)
         for pod, reason in plan.unserved:
             message = f"no machine can be woken for this pod: {reason}"
             yield _PodEvent(pod, events.NO_MACHINE_TO_WAKE, plan.blockers[pod.key], message)
@@ -248,14 +239,6 @@ class WakeReconciler:
             state = self._needed[request] = bool(needs.blocking_pods(slot)), bool(needs.mounts(slot))
             if state != old.get(request) and (any(state) or _needs_workloads(slot)):
                 self._enqueue_slot(request)
-
-    def _share_plan(self, plan: WakePlan) -> None:
-        """Let the slot controller report the claims that a real run would create."""
-        old, new = self._intent.planned, {key_of(wake.slot): wake.request for wake in plan.wakes}
-        self._intent.planned = new
-        for key in old.keys() | new.keys():
-            if old.get(key) != new.get(key):
-                self._enqueue_slot(Request(*key.split("/")))
 
     def _write_status(self, condition: Condition | None, unserved_pods: list[str] | None) -> None:
         deps, trigger = self._deps, self._deps.options.wake_trigger

@@ -127,17 +127,13 @@ class ScheduledMachineReconciler:
                 dedupe_window=_WARNING_DEDUPE_SECONDS,
             )
             return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())
-        dry_run = self._deps.options.dry_run
-        if FINALIZER not in scheduled_machine.metadata.finalizers and not dry_run:
+        if FINALIZER not in scheduled_machine.metadata.finalizers:
             if not scheduled_machine.deleting:
                 self._patch_finalizers(scheduled_machine, [*scheduled_machine.metadata.finalizers, FINALIZER])
             return Result()  # The patch triggers the next reconcile.
         backend = self._slot_backend if scheduled_machine.spec.slot_ref is not None else self._cluster_api_backend
         snapshot = self._take_snapshot(scheduled_machine, backend, now)
-        if dry_run and scheduled_machine.spec.slot_ref is not None:
-            # The slot controller reports what the action would lead to.
-            outcome = BackendResult(done=False)
-        elif conflict_message is None:
+        if conflict_message is None:
             outcome = self._run_action(backend, snapshot)
         else:
             requeue_at = now + self._five_spot.recheck_interval
@@ -145,7 +141,7 @@ class ScheduledMachineReconciler:
                 done=False, error=conflict_message, reason=MachineReason.ANOTHER_CONTROLLER, requeue_at=requeue_at
             )
         is_deletion = snapshot.rule.action is ScheduleAction.REMOVE_FOR_DELETION
-        if is_deletion and not dry_run and (outcome.done or _is_abandoned(scheduled_machine)):
+        if is_deletion and (outcome.done or _is_abandoned(scheduled_machine)):
             self._patch_finalizers(
                 scheduled_machine, [entry for entry in scheduled_machine.metadata.finalizers if entry != FINALIZER]
             )
@@ -341,8 +337,7 @@ def _build_cluster_api_backend(
     deps: ControllerDependencies, workloads: WorkloadClusters | None, agent_config: AgentConfigWriter
 ) -> ScheduleBackend:
     """Build the backend for ScheduledMachines that are managed through Cluster API instead of a slot."""
-    # A dry run works by freezing every pool, but Cluster API machines belong to no pool.
-    if not deps.options.cluster_api or deps.options.dry_run:
+    if not deps.options.cluster_api:
         return NotInstalledBackend()
     management = NodeCluster(
         client=deps.client,

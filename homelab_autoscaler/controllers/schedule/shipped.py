@@ -1,8 +1,7 @@
 """The controllers of the schedule providers TimeBasedSpotSchedule and PrometheusSpotSchedule.
 
 Each reconcile makes at most one write, to the object's own status, so a crash leaves nothing unfinished.
-The controllers also write in a dry run, because the operator needs the status to report what a ScheduledMachine
-would do. See docs/integrations/schedule-providers.md.
+See docs/integrations/schedule-providers.md.
 """
 
 from __future__ import annotations
@@ -62,7 +61,6 @@ class _ShippedReconciler(ABC, Generic[S]):
         schedule = self._deps.cached.lister(self.kind).get(request.name, request.namespace)
         if schedule is None or not self._is_responsible_for(schedule):
             return Result()
-        # 5-Spot would act on the status, even while this operator is in a dry run.
         if conflict := self._five_spot.describe_active_controller(self._deps.clock.now()):
             self._warn(schedule, ScheduleProviderReason.ANOTHER_CONTROLLER, conflict)
             return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())

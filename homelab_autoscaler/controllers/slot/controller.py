@@ -31,7 +31,6 @@ from homelab_autoscaler.controllers.slot import (
     power_on,
     status,
 )
-from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.guards.base import Alternative
@@ -101,10 +100,8 @@ STAGES: Final = (
     Stage(when=lambda snapshot, _: snapshot.awaits_probe, steps=(stop_and_requeue,), then=END),
     # The steps below would add a finalizer, and deleting the slot would then power its machine off.
     Stage(when=lambda snapshot, _: bool(snapshot.leftover_message), steps=(status.report_leftover,), then=END),
-    Stage(steps=(pause_drain,), on_stop=END),  # Before the dry run, which pauses a drain as a freeze does.
+    Stage(steps=(pause_drain,), on_stop=END),
     Stage(steps=(hosts.report_unavailable_host,)),
-    Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(report_dry_run,)),
-    Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(WithResult(status.write),), then=END),
     Stage(
         steps=(clock_repair.rewind_times, clock_repair.delete_future_jobs), on_stop=END, on_denial=ContinueAt.NEXT_STAGE
     ),
@@ -202,7 +199,7 @@ class SlotReconciler:
         deps = self._deps
         snapshot = deps.snapshots.read(request.namespace, request.name)
         if snapshot is None:
-            return Result() if deps.options.dry_run else finalizer.delete_orphaned_reclaim(deps, request)
+            return finalizer.delete_orphaned_reclaim(deps, request)
         snapshot = _with_fallback_group(snapshot) if snapshot.slot.deleting else snapshot
         result, target = CONTINUE, ContinueAt.NEXT_STAGE
         for stage in STAGES[:-1]:
@@ -260,13 +257,7 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .watches(
             ScheduledMachine, mappers.with_related(mappers.slot_of_schedule), namespace=deps.options.schedule_namespace
         )
-        # A dry run reports the next maintenance wake, which depends on which other machines are on.
-        .watches(
-            Group,
-            mappers.with_related(mappers.slots_of_group),
-            None if deps.options.dry_run else pool_changed,
-            namespace=namespace,
-        )
+        .watches(Group, mappers.with_related(mappers.slots_of_group), pool_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(ErrorReporter(deps, SlotReconciler(deps, monitor)))
     )

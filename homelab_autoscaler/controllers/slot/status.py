@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import find_condition, new_condition
 from homelab_api.v2alpha1 import SlotCondition
@@ -161,17 +161,11 @@ def _powers_on_by_itself(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     return [condition]
 
 
-def publish_if_changed(
-    deps: ControllerDependencies,
-    snapshot: SlotSnapshot,
-    change: Condition,
-    reason: str,
-    event_type: Literal["Normal", "Warning"] = "Warning",
-) -> None:
+def publish_if_changed(deps: ControllerDependencies, snapshot: SlotSnapshot, change: Condition, reason: str) -> None:
     """Publish an event with the condition's message, unless the slot already has that condition and message.
 
     `reason` is the reason of the event. The condition itself is not written.
     """
     existing = find_condition(snapshot.slot.status.conditions, change.type)
     if existing is None or existing.message != change.message:
-        deps.recorder.event(snapshot.slot, event_type, reason, change.message)
+        deps.recorder.event(snapshot.slot, "Warning", reason, change.message)

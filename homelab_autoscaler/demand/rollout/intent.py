@@ -16,7 +16,7 @@ from homelab_autoscaler.lifecycle.intent import Intent, expiry_intent
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
     from datetime import datetime
 
     from homelab_api.core import CoreNode
@@ -30,11 +30,11 @@ _FINAL_REASONS: Final = STARTUP_FAILURES | {Reason.DELETED_BY_HAND, Reason.UNCLA
 """If a claim ends for one of these reasons, its rollouts end too."""
 
 
-def rollout_intent(planned: Mapping[str, RolloutRecord], inputs: IntentInput) -> Intent:
-    """Request the machine for its active rollouts, or release it. `planned` has a dry run's records by slot UID."""
+def rollout_intent(inputs: IntentInput) -> Intent:
+    """Request the machine for its active rollouts, or release it."""
     snapshot, now = inputs.snapshot, inputs.snapshot.now
     slot, group, claim = snapshot.slot, snapshot.group, snapshot.owning_claim
-    record = planned.get(slot.uid) or RolloutRecord.read(slot)
+    record = RolloutRecord.read(slot)
     if record and group and group.wakes_for_rollouts and slot.keeps_node(group):
         for entry in record.active.values():
             end = ends_at(entry, slot, snapshot.claims, snapshot.node)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.install.policies.nodes import kubelet_nodes_policy, mirror_pods_policy, reserved_keys_policy
-from homelab_autoscaler.install.policies.operator import dry_run_policy, fields_policy, names_policy
+from homelab_autoscaler.install.policies.operator import fields_policy, names_policy
 from homelab_autoscaler.install.policies.operator_jobs import jobs_policy
 from homelab_autoscaler.install.policies.operator_nodes import nodes_policy
 from homelab_autoscaler.install.policies.slots import operator_namespace_policy, slot_annotations_policy
@@ -28,7 +28,6 @@ def default_policies(install: InstallNamespaces) -> list[Policy]:
         names_policy(install),
         jobs_policy(install),
         nodes_policy(install),
-        dry_run_policy(install),
         slot_annotations_policy(install),
         operator_namespace_policy(install),
         reserved_keys_policy(),

@@ -35,7 +35,6 @@ from homelab_autoscaler.reclaim.config_map import CONFIG_MAP_PREFIX
 
 FIELDS_POLICY: Final = f"{MANAGER}-operator-fields"
 NAMES_POLICY: Final = f"{MANAGER}-operator-names"
-DRY_RUN_POLICY: Final = f"{MANAGER}-operator-dry-run"
 CLUSTER_API_POLICY: Final = f"{MANAGER}-operator-cluster-api"
 
 _WRITES: Final = ("CREATE", "UPDATE", "DELETE")
@@ -131,28 +130,6 @@ def names_policy(install: InstallNamespaces) -> Policy:
                 f" ? variables.name.startsWith('{CONFIG_MAP_PREFIX}') : variables.name == '{AUTOSCALER_STATUS}')",
                 "the operator can write only the agents' ConfigMaps, and Cluster Autoscaler only its status",
             ),
-        ],
-    )
-
-
-def dry_run_policy(install: InstallNamespaces) -> Policy:
-    """Return the policy that keeps the operator's token away from machines and workloads in a dry run.
-
-    It is always installed, and the dry-run component enables its first condition. `kubectl apply` would not delete a
-    separate policy after the dry run.
-    """
-    return Policy(
-        name=DRY_RUN_POLICY,
-        rules=[
-            resource_rule("", "configmaps", "nodes", "nodes/status", "pods/eviction", operations=_WRITES),
-            resource_rule("", "pods", operations=["DELETE"]),
-            resource_rule("batch", "jobs", operations=_WRITES),
-            resource_rule(names.GROUP, "nodeclaims", "nodereclaims", operations=["CREATE", "DELETE"]),
-            *(resource_rule(group, "*/*", operations=_WRITES) for group in _CAPI_GROUPS),
-        ],
-        conditions={"is-dry-run": "false", "is-operator": is_operator(install)},
-        validations=[
-            require("false", "the installation is in dry-run mode. To end it, set the Helm value dryRun=false")
         ],
     )
 

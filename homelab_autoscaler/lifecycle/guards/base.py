@@ -26,12 +26,12 @@ if TYPE_CHECKING:
 
 
 class Alternative(Enum):
-    """What the slot controller does instead of a shutdown. The value describes it in a dry run."""
+    """What the slot controller does instead of a shutdown."""
 
-    HAND_OVER = "keep machine {name} on: {message}"
-    KEEP_ON = "keep machine {name} on for manualPowerOn.keepFor, because it was powered on manually"
-    ADOPT = "adopt the running machine {name} into pool {pool} (adoptRunningMachines)"
-    LEAVE_TO_OWNER = "drain node {node} and leave machine {name} on, because its owner powered it on"
+    HAND_OVER = auto()
+    KEEP_ON = auto()
+    ADOPT = auto()
+    LEAVE_TO_OWNER = auto()
 
 
 class Effect(Enum):
@@ -81,7 +81,7 @@ class Blocked:
 
     @classmethod
     def without_condition(cls, reason: str, message: str, effect: Effect, until: datetime | None = None) -> Blocked:
-        """Return a block that sets no condition. The `explain` command and dry run still show it."""
+        """Return a block that sets no condition. The `explain` command still shows it."""
         return cls(reason, message, until, effect, condition_type=None)
 
     @property

@@ -62,7 +62,7 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
 
 
 def frozen(inputs: GuardInput) -> Blocked | None:
-    """A freeze stops all power actions in a pool. Dry run is a freeze of every pool."""
+    """A freeze stops all power actions in a pool."""
     freeze = inputs.snapshot.freeze
     return Blocked.from_condition(conditions.frozen(freeze), freeze.until, Effect.PAUSE) if freeze else None
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
 
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import may_power_on
@@ -13,8 +12,6 @@ from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadl
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.paused_timers import PausedTimers
-
-CLAIM_NOT_ADMITTED: Final = "ClaimNotAdmitted"
 
 
 def claim_expired(inputs: GuardInput) -> Blocked | None:
@@ -70,7 +67,7 @@ def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
     if claim is None or (0 < claim.status.attempt <= limit and not is_past_deadline(claim, inputs.snapshot.now)):
         return None
     message = f"waiting for the operator to check the attempt limit and deadline of claim {claim.name}"
-    return Blocked.without_condition(CLAIM_NOT_ADMITTED, message, Effect.PAUSE)
+    return Blocked.without_condition("ClaimNotAdmitted", message, Effect.PAUSE)
 
 
 def schedule_closed(inputs: GuardInput) -> Blocked | None:

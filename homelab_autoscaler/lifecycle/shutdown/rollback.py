@@ -88,7 +88,7 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
 
 
 def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Pause a drain in progress during a freeze or dry run. Return whether the slot was patched.
+    """Pause a drain in progress during a freeze. Return whether the slot was patched.
 
     The pause is recorded now, so that the drain timeout restarts afterwards even if the operator has crashed.
     """

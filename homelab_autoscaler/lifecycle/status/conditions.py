@@ -58,7 +58,7 @@ def mass_failure_suspected(until: datetime) -> Condition:
 
 
 def frozen(freeze: ActiveFreeze) -> Condition:
-    """Return the condition for an operation that is blocked by a freeze or by dry-run mode."""
+    """Return the condition for an operation that is blocked by a freeze."""
     return new_condition(
         SlotCondition.WAITING, True, freeze.cause, freeze.describe("The machine is not powered on or off")
     )

@@ -109,7 +109,6 @@ class PoolState:
         settings: The operator's settings.
         namespace: The only namespace to serve. Group IDs are then group names. With None, all namespaces are served
             and IDs are `<namespace>/<name>`.
-        dry_run: The operator does not power any machine on or off.
     """
 
     def __init__(
@@ -119,12 +118,9 @@ class PoolState:
         clock: Clock,
         settings: Settings,
         namespace: str | None,
-        *,
-        dry_run: bool = False,
     ) -> None:
         self.protection = NodeProtection()
         """The manager replaces this with the protection that its controllers use."""
-        self._dry_run = dry_run
         self._client = client
         self._cache = cache
         self.namespace = namespace
@@ -250,7 +246,6 @@ class PoolState:
             now=self._clock.now(),
             settings=self._settings,
             schedule_evaluator=self._schedules,
-            dry_run=self._dry_run,
         )
         for instance in view.instances:
             if parse_claim_provider_id(instance.id) is None:

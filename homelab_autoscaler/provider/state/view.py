@@ -22,7 +22,7 @@ from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.ranking import SlotRank, failure_period_end, slot_rank
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.phase import has_lasting_cordon, observed_power
-from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
+from homelab_autoscaler.slot.freeze import find_active_freeze
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -94,7 +94,7 @@ class GroupView:
         by_id: The instances by ID.
         free: The slots that can be claimed now, in order of preference.
         unavailable: Why a slot is not free, by slot name. Slots whose machine is already requested are left out.
-        freeze: The freeze or dry run that currently stops power operations, if any.
+        freeze: The freeze that currently stops power operations, if any.
         just_failed: How many free slots are left out of `max_size`, so that the autoscaler tries another group.
     """
 
@@ -111,18 +111,13 @@ class GroupView:
     just_failed: int = 0
 
     @property
-    def is_dry_run(self) -> bool:
-        """Whether the operator runs in dry-run mode."""
-        return self.freeze is not None and self.freeze.cause is FreezeCause.DRY_RUN
-
-    @property
     def max_size(self) -> int:
         """The size that the group can currently reach, at most `spec.maxSize`.
 
         During a freeze it equals the target size. The autoscaler then requests nothing, drains nothing and does not
         give up on a pending request.
         """
-        if self.freeze is not None and not self.is_dry_run:
+        if self.freeze is not None:
             return self.target
         reachable = self.target + (0 if self.group.deleting else len(self.free) - self.just_failed)
         limit = self.group.spec.max_size
@@ -132,7 +127,7 @@ class GroupView:
     def min_size(self) -> int:
         """`spec.minSize`, capped at `max_size`.
 
-        During a freeze or dry run it equals the target size.
+        During a freeze it equals the target size.
         """
         if self.freeze is not None:
             return self.target
@@ -175,14 +170,13 @@ def build_view(
     now: datetime,
     settings: Settings,
     schedule_evaluator: SlotSchedules,
-    dry_run: bool = False,
 ) -> GroupView:
     """Build the view of one group from its slots, which must be sorted by name.
 
     `schedule_evaluator` is needed because a slot is not free while its schedule's window is closed.
     """
-    freeze = find_active_freeze(group, now, dry_run=dry_run)
-    freeze_message = _claim_blocking_freeze_message(freeze)
+    freeze = find_active_freeze(group, now)
+    freeze_message = freeze.message if freeze else None
     unavailable: dict[str, str] = {}
     ranks: dict[str, SlotRank] = {}
     free: list[Node] = []
@@ -273,11 +267,6 @@ def _unavailable_reason(
             return obstacle.message
     closed = schedule_evaluator.find_closed(schedules, now)
     return closed.message if closed is not None else None
-
-
-def _claim_blocking_freeze_message(freeze: ActiveFreeze | None) -> str | None:
-    """Return the freeze message, or None if the group is not frozen. A dry run still reports free slots."""
-    return None if freeze is None or freeze.cause is FreezeCause.DRY_RUN else freeze.message
 
 
 def is_unacknowledged_boot_failure(claim: NodeClaim) -> bool:

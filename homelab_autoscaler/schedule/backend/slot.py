@@ -249,22 +249,18 @@ class SlotBackend:
 def schedule_intent(states: ScheduleStateCache, inputs: IntentInput) -> Intent:
     """Return what the decision table and `SlotBackend` do with the slot's claims."""
     snapshot, claim, now = inputs.snapshot, inputs.snapshot.owning_claim, inputs.snapshot.now
-    schedules = SlotSchedules(states)
-    request = schedules.due_request(snapshot)
+    request = SlotSchedules(states).due_request(snapshot)
     for schedule in snapshot.schedules:
         if _slot_conflict(schedule, snapshot.schedules):
             continue
         observed = _observe(schedule, snapshot, inputs.operator, now)
         decided = build_schedule_snapshot(schedule, states.get(schedule, now), observed, now)
         if decided.rule.action is ScheduleAction.CREATE and request is not None:
-            blocker = _find_claim_blocker(inputs)
-            return Intent(successor=request, recheck_at=blocker.requeue_at) if blocker else Intent(request=request)
+            return Intent(successor=request) if _find_claim_blocker(inputs) else Intent(request=request)
         removal = decided.removal
         if decided.rule.action in _REMOVALS and claim is not None and _should_delete(claim, schedule, removal.cause):
-            grace = f"the schedule's grace period lasts until {format_time(removal.drain_start)}"
-            cause, delay = schedules.objection_to(snapshot, claim), grace if decided.in_grace_period else ""
-            release = Release(_release_reason(removal.cause), cause, delay)
-            return Intent(successor=request, release=release, recheck_at=removal.drain_start)
+            release = Release(_release_reason(removal.cause), is_delayed=decided.in_grace_period)
+            return Intent(successor=request, release=release)
     return Intent(successor=request)
 
 
@@ -274,7 +270,7 @@ def orphaned_claim_intent(inputs: IntentInput) -> Intent:
     if claim is None or not has_lost_schedule(claim, inputs.snapshot.schedules):
         return Intent()
     # A restore from a backup, for which the pool is frozen, may create the claim before its schedule.
-    release = Release(Reason.SCHEDULE_ENDED, "its schedule no longer exists", freeze.message if freeze else "")
+    release = Release(Reason.SCHEDULE_ENDED, is_delayed=freeze is not None)
     return Intent(release=release, recheck_at=freeze.until if freeze else None)
 
 
@@ -286,13 +282,14 @@ def _observe(
     if owning_claim is not None and owning_claim.active and ignores_schedule(owning_claim):
         owning_claim = None  # The schedule does not manage this claim, so it observes no machine.
     if conflict is not None or owning_claim is None:
-        text = "a dry run creates no claims" if snapshot.dry_run else "the machine has no active claim"
         return ObservedMachine(
-            in_intended_state=snapshot.dry_run or snapshot.keep_off is not None or snapshot.power_cut is not None,
+            in_intended_state=snapshot.keep_off is not None or snapshot.power_cut is not None,
             reclaimed=snapshot.is_reclaimed,
             returning=snapshot.is_returning,
             released_at=None if conflict else released_at(scheduled_machine, snapshot, now),
-            conditions=(conflict or _machine_ready(False, MachineReason.NO_MACHINE, text),),
+            conditions=(
+                conflict or _machine_ready(False, MachineReason.NO_MACHINE, "the machine has no active claim"),
+            ),
         )
     requested = owning_claim.wants_machine
     is_ready = requested and owning_claim.phase is ClaimPhase.READY

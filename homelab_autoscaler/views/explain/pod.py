@@ -19,7 +19,6 @@ from homelab_autoscaler.views.demand import reported_trigger
 from homelab_autoscaler.views.explain.features import pool_conditions
 from homelab_autoscaler.views.explain.hosts import describe_awaited_hosts, describe_machine
 from homelab_autoscaler.views.models import Action, Line
-from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.text import condition_lines, sentence
 
 if TYPE_CHECKING:
@@ -183,9 +182,7 @@ def _conditions(pod: PodSummary, groups: Sequence[Group]) -> Iterator[Line]:
         yield Line("Unschedulable", sanitize_message(pod.state.scheduler_message))
     for group in (group for group in groups if group.spec.wake_on_demand is not None):
         yield from condition_lines(pool_conditions(group))
-        if is_pool_in_dry_run(group):
-            yield Line("DryRun", f"No machine of pool {group.name} is powered on. Set the Helm value dryRun=false.")
-        elif group.status.wake_on_demand is None:
+        if group.status.wake_on_demand is None:
             text = f"The operator has not reported on pool {group.name}. Run `homelab-autoscaler doctor`."
             yield Line("NotReconciled", text)
 

@@ -5,7 +5,6 @@ The `explain` command and the web UI show the result. `details` adds the interna
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -77,7 +76,6 @@ from homelab_autoscaler.views.explain.hosts import active_dependents, describe_a
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
 from homelab_autoscaler.views.power_off import power_off_caveat, why_stays_on
-from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
 
 if TYPE_CHECKING:
@@ -113,7 +111,6 @@ def explain_slot(
         closed_schedule: Why the schedule forbids a claim now, or None if it allows one.
         others: The other slots of the pool. They are read only if a maintenance wake is due.
     """
-    snapshot = replace(snapshot, dry_run=is_pool_in_dry_run(snapshot.group))
     status = _current_status(snapshot, settings)
     chain = [_summary(other, _current_status(other, settings), settings) for other in active_dependents(snapshot)]
     chain += describe_awaited_hosts(snapshot.slot, snapshot.related_slot) if status is DisplayStatus.PENDING else ()
@@ -241,8 +238,6 @@ def _next_step_if_kept_off(snapshot: SlotSnapshot, status: DisplayStatus) -> str
 def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: ClosedSchedule | None) -> str:
     """Return what happens if the user does nothing."""
     claim, freeze = snapshot.owning_claim, snapshot.freeze
-    if freeze is not None and freeze.cause is FreezeCause.DRY_RUN:
-        return "The operator runs in dry-run mode, so it does not power any machine on or off."
     if freeze is not None:
         return "The pool is frozen, so no machine in it is powered on or off until the freeze ends."
     if snapshot.slot.deleting:
@@ -375,9 +370,7 @@ def _actions(
         abandon = commands.kubectl_on("annotate", slot, f"{names.ANNOTATION_ABANDON}={slot.uid}")
         yield Action("Delete the slot now, even if the machine stays on", abandon)
         return
-    if freeze is not None and freeze.cause is FreezeCause.DRY_RUN:
-        yield Action("To let the operator act, set the Helm value dryRun=false", None)
-    elif freeze is not None and freeze.cause is FreezeCause.FROZEN:
+    if freeze is not None and freeze.cause is FreezeCause.FROZEN:
         yield commands.suggest("End the freeze now", "unfreeze", slot.group)
     if snapshot.group is not None and resume_annotation(snapshot.group):
         yield commands.suggest("If mains power is back, end the power cut", "ups", "resume", slot.group)

@@ -4,7 +4,6 @@ Runs on virtual time, starting at 09:00 UTC.
 """
 
 from contextlib import nullcontext
-from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -44,11 +43,6 @@ def freeze_until(cluster, minute):
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: format_time(at(minute))})
 
 
-def restart(cluster, *, dry_run):
-    cluster.assembly = replace(cluster.assembly, dry_run=dry_run)
-    cluster.restart()
-
-
 def start_blocked_drain(cluster, claim, reason="NodeDeleted"):
     cluster.create_pod("db")
     cluster.create_pdb("db", {"app": "db"})
@@ -77,33 +71,32 @@ def cli(cluster, monkeypatch):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("pause", "cause"), [("freeze", "window"), ("freeze", "kill switch"), ("dry run", "window")])
-def test_claim_is_kept_when_its_reason_to_end_passes_during_a_pause(cluster, pause, cause):
+@pytest.mark.parametrize("cause", ["window", "kill switch"])
+def test_claim_is_kept_when_its_reason_to_end_passes_during_a_pause(cluster, cause):
     cluster.add_machine(**FAST)
     cluster.apply_schedule(schedule=windows((0, 2), (4, 60)), gracefulShutdownTimeout="0s")
     cluster.advance_to("09:01")
     (claim,) = cluster.claims()
-    freeze_until(cluster, 5) if pause == "freeze" else restart(cluster, dry_run=True)
+    freeze_until(cluster, 5)
     cluster.run(1)
     cluster.apply_schedule(killSwitch=cause == "kill switch")
     cluster.advance_to("09:04")
     cluster.apply_schedule(killSwitch=False)
-    restart(cluster, dry_run=False)
+    cluster.restart()
     cluster.advance_to("09:06")
     assert cluster.refetch(claim).wants_machine
     assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("pause", ["freeze", "dry run"])
-def test_paused_drain_is_aborted_when_a_window_has_opened(cluster, pause):
+def test_paused_drain_is_aborted_when_a_window_has_opened(cluster):
     cluster.add_machine(**FAST)
     claim = cluster.claim_and_wait_until_ready()
     start_blocked_drain(cluster, claim)
-    freeze_until(cluster, 1) if pause == "freeze" else restart(cluster, dry_run=True)
+    freeze_until(cluster, 1)
     cluster.apply_schedule(schedule=windows((0, 60)))
     cluster.advance_to("09:01")
-    restart(cluster, dry_run=False)
+    cluster.restart()
     expect_handover(cluster, claim, Call.SCHEDULE)
 
 

@@ -1,6 +1,5 @@
 """A claim source that consists of one intent function, as in docs/contributing/extending.md. Runs on virtual time."""
 
-from dataclasses import replace
 from datetime import datetime, timedelta
 
 import pytest
@@ -31,7 +30,7 @@ def backup_intent(inputs):
     if KEEP_RUNNING in snapshot.slot.metadata.annotations:
         return Intent(successor=ClaimRequest(BACKUP))
     if claim is not None and source_of(claim) is BACKUP:
-        return Intent(release=Release(Reason.EXPIRED, "the backup has ended"))
+        return Intent(release=Release(Reason.EXPIRED))
     return Intent()
 
 
@@ -55,13 +54,6 @@ def ready_calls(cluster):
     return [claim.spec.request.call for claim in cluster.claims() if claim.phase == "ready" and claim.wants_machine]
 
 
-def restart(cluster, *, dry_run):
-    cluster.kill_operator()
-    cluster.assembly = replace(cluster.assembly, dry_run=dry_run)
-    cluster.start()
-    cluster.run(2)
-
-
 def test_machine_is_on_until_the_time_that_the_source_names(cluster):
     request_backup(cluster, 60)
     cluster.run(58)
@@ -70,20 +62,6 @@ def test_machine_is_on_until_the_time_that_the_source_names(cluster):
     assert ready_calls(cluster) == []
     cluster.until("off", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["on", "off"]
-
-
-def test_dry_run_reports_the_claim_and_its_release(cluster):
-    restart(cluster, dry_run=True)
-    request_backup(cluster, 60)
-    cluster.run(2)
-    assert "would claim machine m for Cluster Autoscaler" in cluster.condition(cluster.slot(), "Waiting").message
-    assert cluster.claims() == []
-    restart(cluster, dry_run=False)
-    cluster.until("ready", lambda: ready_calls(cluster))
-    restart(cluster, dry_run=True)
-    cluster.run(60)
-    assert "(the backup has ended) and may then power off" in cluster.condition(cluster.slot(), "Waiting").message
-    assert ready_calls(cluster) == [BACKUP.call]
 
 
 def test_expiring_claim_hands_its_machine_over_as_explain_predicts(cluster):
@@ -99,9 +77,7 @@ def test_expiring_claim_hands_its_machine_over_as_explain_predicts(cluster):
 
 def test_successor_keeps_a_running_machine_on_but_starts_none(cluster):
     cluster.annotate(cluster.slot(), {KEEP_RUNNING: "true"})
-    restart(cluster, dry_run=True)
-    assert cluster.condition(cluster.slot(), "Waiting") is None
-    restart(cluster, dry_run=False)
+    cluster.run(2)
     assert cluster.claims() == []
     cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=40))
     cluster.until("handed over", lambda: ready_calls(cluster) == [BACKUP.call], within=60)

@@ -9,7 +9,6 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE, START
-from virtual.dry_run import restart_and_read_dry_run
 from virtual.operator import pause_watch_events
 from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
@@ -304,25 +303,3 @@ def test_retry_delay_doubles_up_to_the_off_time(cluster, failures, hours):
     assert cluster.claims() == []
     cluster.run(6)
     assert len(cluster.claims()) == 1
-
-
-def test_dry_run_reports_only_the_first_wake_and_creates_no_claim(cluster):
-    restart(cluster, dry_run=True)
-    enable(cluster)
-    add_overdue(cluster, "a")
-    add_overdue(cluster, "b", days=30)
-    cluster.run(5)
-    message = cluster.condition(cluster.slot("b"), "Waiting").message
-    assert "would claim machine b for a maintenance wake" in message
-    assert (cluster.condition(cluster.slot("a"), "Waiting"), cluster.claims()) == (None, [])
-
-
-def test_dry_run_reports_no_wake_after_a_claim_that_expires_before_its_boot(cluster):
-    cluster.kill_operator()
-    enable(cluster)
-    add_overdue(cluster)
-    cluster.create_claim(call=Call.MANUAL, expires_at=START + timedelta(seconds=10))
-    cluster.run(20)
-    message = restart_and_read_dry_run(cluster)
-    assert "it has expired" in message
-    assert "maintenance wake" not in message

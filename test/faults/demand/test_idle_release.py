@@ -1,6 +1,5 @@
 """Wake on demand releases idle machines, and keeps those that a pod needs. Runs on virtual time."""
 
-from dataclasses import replace
 from datetime import timedelta
 
 import orjson
@@ -330,21 +329,3 @@ def test_machine_stays_on_while_pods_cannot_be_read(cluster):
         running.stop()
     cluster.run(TIMEOUT)
     expect_kept(cluster, claim, "cannot read the pods")
-
-
-@pytest.mark.slow
-def test_dry_run_announces_the_release_and_changes_no_claim(cluster):
-    claim = boot(cluster, "m")
-    cluster.create_pod("task")
-    cluster.run(2)
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    cluster.restart()
-    cluster.run(30)
-    before = cluster.refetch(claim)
-    assert cluster.condition(cluster.slot(), "Waiting") is None
-    delete_pod(cluster, "task")
-    cluster.run(2 * TIMEOUT)
-    message = cluster.condition(cluster.slot(), "Waiting").message
-    assert f"would release claim {claim.name} (no pod needs the machine) and may then power off machine m" in message
-    assert (cluster.refetch(claim).wants_machine, cluster.commands()) == (True, ["on"])
-    assert cluster.refetch(claim).condition("Idle") == before.condition("Idle")

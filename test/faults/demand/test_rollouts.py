@@ -6,8 +6,7 @@ from datetime import timedelta
 import pytest
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.daemon_sets import LONGHORN_MANAGER, DaemonSet
-from virtual.dry_run import restart_and_read_dry_run
-from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, sources, wait_until_off
+from virtual.kept_nodes import NEVER_READY, ON_DEMAND, boots, sleeping_pool, sources, wait_until_off
 from virtual.pending_pods import create_pending_pod
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
@@ -367,11 +366,3 @@ def test_machine_that_is_about_to_power_off_stays_on_after_a_change_that_rolls_o
 
 
 @pytest.mark.exhaustive
-def test_dry_run_reports_the_wake(cluster):
-    agent = sleeping_pool(cluster)
-    cluster.kill_operator()
-    agent.set_image("v2")
-    cluster.run(2)
-    assert "would claim machine m for a rollout" in restart_and_read_dry_run(cluster)
-    cluster.run(30)
-    assert (boots(cluster), "DryRun" in cluster.reasons("agent")) == (0, True)

@@ -6,7 +6,6 @@ from datetime import timedelta
 import pytest
 from fit_builders import anti_affinity
 from virtual.cluster import NAMESPACE
-from virtual.dry_run import restart_and_read_dry_run
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 
@@ -201,16 +200,6 @@ def test_stale_claim_cache_does_not_wake_a_second_machine(cluster):
         add_pod(cluster)
         cluster.run(10)
     assert requested(cluster) == ["a"]
-
-
-def test_dry_run_reports_the_claim(cluster):
-    add_pool(cluster)
-    cluster.kill_operator()
-    add_pod(cluster)
-    cluster.run(2)
-    assert "would claim machine m for a pending pod" in restart_and_read_dry_run(cluster)
-    cluster.run(5)
-    assert (cluster.claims(), [reason for reason, _ in pod_events(cluster)]) == ([], ["DryRun"])
 
 
 def test_denied_watch_is_reported_and_wakes_nothing_until_it_works(cluster):

@@ -1,7 +1,5 @@
 """The operator keeps `nodeLabels` and `nodeAnnotations` on a node, and compares `nodeCapacity` with it."""
 
-from dataclasses import replace
-
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import create_pending_pod
@@ -79,15 +77,6 @@ def test_writes_slow_down_while_another_controller_reverts_a_label(cluster):
         cluster.run(0.1)
     assert len(operator_writes_to(cluster, CoreNode, "node-m", since)) <= 10
     cluster.until("the label is restored", lambda: on_node(cluster) == APPLIED, within=40, step=10)
-
-
-def test_dry_run_changes_no_keys(cluster):
-    boot(cluster, **SPEC)
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    cluster.restart()
-    edit_slot(cluster, **DROPPED)
-    cluster.run(10)
-    assert on_node(cluster) == APPLIED
 
 
 @pytest.mark.slow

@@ -171,14 +171,3 @@ def test_taint_of_machine_that_is_off_does_not_block_deletion_of_its_group(clust
     lose_power(cluster)
     cluster.client.delete(Group, "pool", NAMESPACE)
     cluster.until("the Group is gone", lambda: cluster.get(Group, "pool") is None, within=60)
-
-
-@pytest.mark.parametrize("is_tainted", [False, True])
-@pytest.mark.matrix
-def test_dry_run_does_not_change_the_taint(cluster, is_tainted):
-    cluster.apply_group(wakeOnDemand={"preferNoSchedule": is_tainted})
-    boot(cluster)
-    configure(cluster, dry_run=True)
-    cluster.apply_group(wakeOnDemand={"preferNoSchedule": not is_tainted})
-    cluster.run(60)
-    assert (TAINT in taints(cluster)) == is_tainted

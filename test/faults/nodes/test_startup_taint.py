@@ -181,16 +181,6 @@ def test_taint_is_removed_from_a_node_that_becomes_protected(cluster):
 
 
 @pytest.mark.slow
-def test_taint_is_removed_after_a_dry_run(cluster):
-    wake(cluster)
-    restart_with(cluster, dry_run=True)
-    cluster.run(10)
-    assert has_taint(cluster), "a dry run does not write to Nodes"
-    restart_with(cluster, dry_run=False)
-    assert (node_of_pod_after(cluster, 5), has_taint(cluster)) == ("node-m", False)
-
-
-@pytest.mark.slow
 def test_cluster_autoscaler_requests_no_second_machine_because_of_the_taint(cluster):
     add_pool(cluster)
     autoscaler = VirtualAutoscaler(cluster, AutoscalerOptions(times=AutoscalerDurations(scan_interval=1)))

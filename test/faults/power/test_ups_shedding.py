@@ -7,7 +7,6 @@ from unittest.mock import patch
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.dry_run import restart_and_read_dry_run
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
 from homelab_api import names
@@ -162,7 +161,7 @@ def reclaim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("cause", ["reclaimed", "owner", "protected", "dry run"])
+@pytest.mark.parametrize("cause", ["reclaimed", "owner", "protected"])
 def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
     if cause == "owner":
         cluster.add_machine(slot=WORKSTATION, **FAST)
@@ -176,9 +175,7 @@ def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
     if cause == "reclaimed":
         reclaim(cluster)
     elif cause != "owner":
-        cluster.assembly = replace(
-            cluster.assembly, **({"dry_run": True} if cause == "dry run" else {"own_node": "node-m"})
-        )
+        cluster.assembly = replace(cluster.assembly, own_node="node-m")
         cluster.restart()
     before = [claim.uid for claim in requesting(cluster)]
     report(cluster, LOW_BATTERY, 90)
@@ -219,14 +216,6 @@ def test_unclaim_discards_shed_claim_without_permission_to_patch_slot(cluster, m
     cluster.restart()
     cluster.run(130)
     assert (cluster.commands(), has_record(cluster), requesting(cluster)) == (["on", "off"], False, [])
-
-
-@pytest.mark.slow
-def test_dry_run_reports_shedding(cluster):
-    boot(cluster)
-    cluster.kill_operator()
-    cluster.ups.report(LOW_BATTERY)
-    assert "in a power cut) and may then power off machine m" in restart_and_read_dry_run(cluster)
 
 
 @pytest.mark.exhaustive

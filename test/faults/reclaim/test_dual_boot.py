@@ -1,6 +1,5 @@
 """A machine that has an owner is not powered off while its kubelet is missing. It may run another operating system."""
 
-from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -175,17 +174,13 @@ def test_report_ends_after_owner_has_shut_down_other_system(cluster, resolution)
 
 
 @pytest.mark.slow
-def test_unclaim_and_dry_run_report_that_power_off_needs_the_kubelet(cluster):
+def test_unclaim_reports_that_power_off_needs_the_kubelet(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    cluster.restart()
     reboot(cluster, with_kubelet=False)
     cluster.run(60)
     (message,) = claims.release(Actor(cluster.client, cluster.clock), claim).messages
-    cluster.run(20)
     assert "only if its kubelet is running" in message
-    assert "only if its kubelet sends a heartbeat" in cluster.condition(cluster.slot(), "Waiting").message
 
 
 @pytest.mark.exhaustive

@@ -1,6 +1,5 @@
 """ScheduledMachines that refer to a third-party schedule provider, on virtual time starting at 09:00 UTC."""
 
-from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -202,15 +201,6 @@ def test_restart_acts_on_the_current_answer_and_not_on_the_stored_one(cluster, p
     cluster.run(60)
 
     assert [write for write in cluster.writes() if write.resource == "nodeclaims"] == []
-
-
-def test_dry_run_reports_the_answer_and_creates_no_claim(cluster, provider):
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    cluster.restart()
-    provider.report(active=True)
-    define(cluster)
-    cluster.run(60)
-    assert (cluster.scheduled_machine().status.in_schedule, reason(cluster), cluster.claims()) == (True, "Resolved", [])
 
 
 def test_watch_stops_when_no_schedule_refers_to_its_kind(cluster, provider):

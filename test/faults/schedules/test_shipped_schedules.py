@@ -152,18 +152,6 @@ def test_window_that_reopened_while_the_operator_was_down_keeps_the_machine_on(c
     assert job_commands(cluster) == ["on"]
 
 
-def test_dry_run_updates_the_status_and_powers_nothing(cluster, prometheus):
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    cluster.restart()
-    prometheus.result = 11
-    providers = [Provider(cluster, windows=UNTIL_09_02), Provider(cluster, PrometheusSpotSchedule, **ABOVE_10)]
-    follow(cluster, providers[0])
-    cluster.run(20)
-    assert [provider.status.active for provider in providers] == [True, True]
-    assert cluster.condition(cluster.slot(), "Waiting").reason == "DryRun"
-    assert not cluster.claims()
-
-
 def test_nothing_is_written_while_five_spot_holds_its_lease(cluster):
     spec = {"holderIdentity": "5spot", "renewTime": format_micro_time(START), "leaseDurationSeconds": 30}
     cluster.client.create_json(Lease, {"metadata": {"name": FIVE_SPOT.lease}, "spec": spec}, NAMESPACE)

@@ -399,17 +399,15 @@ def test_denied_check_degrades_the_pool(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("cause", [idle_timeout, unclaim])
-def test_freeze_and_dry_run_stop_the_checks(cluster, use, cause):
+def test_freeze_stops_the_checks(cluster, use, cause):
     keep_in_use(cluster, cause)
     use.program = ""
     cluster.annotate(
         cluster.get(Group, "pool"), {Freeze.annotation: format_time(cluster.clock.now() + timedelta(minutes=7))}
     )
-    for dry_run in (True, False):
-        cluster.run(400)
-        assert check_count(cluster) == 1
-        cluster.assembly = replace(cluster.assembly, dry_run=dry_run)
-        cluster.restart()
+    cluster.run(400)
+    assert check_count(cluster) == 1
+    cluster.run(400)
     wait_until_off(cluster)
 
 

@@ -54,10 +54,9 @@ WORKSTATION = {"killIfCommands": ["game"]}
 """The slot spec of a machine that its owner can reclaim."""
 
 
-def restart_with(cluster, *, dry_run=False, **settings):
+def restart_with(cluster, **settings):
     cluster.kill_operator()
     cluster.settings = cluster.settings.model_copy(update=settings)
-    cluster.assembly = replace(cluster.assembly, dry_run=dry_run)
     cluster.start()
 
 
@@ -219,12 +218,8 @@ def check_previous_controller(cluster, operation):
 
 
 def check_locked(cluster, operation):
-    """The operation waits for another tool's lock.
-
-    The scenario uses dry run, which never acquires the lock and so relies on the guard alone.
-    """
+    """The operation waits for another tool's lock."""
     trigger = prepare_operation(cluster, operation)
-    restart_with(cluster, dry_run=True)
     lock = {
         names.ANNOTATION_LOCK: "firmware-update",
         names.ANNOTATION_LOCK_OWNER: "another-tool",
@@ -735,7 +730,7 @@ def operation(request, monkeypatch):
 
 
 @pytest.mark.matrix
-def test_new_guard_is_shown_in_conditions_explain_web_ui_and_dry_run(cluster, operation, monkeypatch, capsys):
+def test_new_guard_is_shown_in_conditions_explain_and_web_ui(cluster, operation, monkeypatch, capsys):
     trigger = prepare_operation(cluster, operation)
     set_on_battery(cluster)
     trigger()
@@ -753,10 +748,6 @@ def test_new_guard_is_shown_in_conditions_explain_web_ui_and_dry_run(cluster, op
     reader = MachineDetailReader(cluster.client, cluster.clock, cluster.settings, ScheduleStateCache(), ())
     explanation = reader.read(find_machine(pool, NAMESPACE, "m"), pool).explanation
     assert "The UPS is on battery." in explanation.summary
-
-    restart_with(cluster, dry_run=True)
-    cluster.run(2)
-    assert "(delayed: the UPS is on battery)" in waiting_text(cluster, cluster.slot())
 
 
 @pytest.mark.exhaustive

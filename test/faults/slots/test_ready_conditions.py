@@ -1,7 +1,6 @@
 """The Ready condition of every resource is True in its intended state, whether the machine is on or off."""
 
 import re
-from dataclasses import replace
 
 import pytest
 from installed.argocd import HEALTH_CHECKS
@@ -107,18 +106,6 @@ def test_empty_group_is_ready_unless_its_freeze_is_unreadable(cluster):
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "soon"})
     cluster.run(1)
     assert state(cluster.get(Group, "pool")) == "False Frozen"
-
-
-@pytest.mark.slow
-def test_dry_run_is_ready_although_machines_are_not_powered_on_or_off(cluster):
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    cluster.restart()
-    cluster.add_machine()
-    cluster.add_machine("running", on=True)
-    cluster.apply_schedule()
-    cluster.advance_to("09:10")
-    objects = (cluster.get(Group, "pool"), cluster.slot(), cluster.slot("running"), cluster.scheduled_machine())
-    assert [state(obj).split()[0] for obj in objects] == ["True"] * 4
 
 
 @pytest.mark.exhaustive

@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.daemon_sets import DaemonSet
-from virtual.dry_run import restart_and_read_dry_run
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
@@ -321,14 +320,6 @@ def test_adopted_machine_gets_idle_timeout_without_wake_on_demand(cluster):
 
 
 @pytest.mark.exhaustive
-def test_dry_run_only_reports_the_wake(cluster):
-    cluster.kill_operator()
-    add_pod(cluster)
-    assert "would claim machine m" in restart_and_read_dry_run(cluster)
-    assert "would wake machine m" in pod_events(cluster)[0]
-    assert not cluster.claims()
-
-
 @pytest.mark.slow
 def test_autoscaler_and_pod_fit_ignore_standalone_machines(cluster):
     create_pending_pod(cluster.client, "large", cpu="64")

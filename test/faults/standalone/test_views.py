@@ -9,7 +9,6 @@ from html import unescape
 import pytest
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE, VirtualCluster
-from virtual.dry_run import restart_and_read_dry_run
 from virtual.metrics import MetricsProbe
 from virtual.ups import LOW_BATTERY, UPS_SPEC
 
@@ -114,7 +113,6 @@ EVENTS = {
     "add UPS": lambda cluster: cluster.apply_group(ups=UPS_SPEC),
     "cut power": lambda cluster: cluster.ups.report(LOW_BATTERY),
     "forbid probes": forbid_probes,
-    "dry run": restart_and_read_dry_run,
 }
 ON = "claim m --wait"
 EXPIRED = ["claim m --for 2m", 150]
@@ -214,8 +212,6 @@ STATES = {
     "window open": (NO_CHECK, ["add schedule", 400], ["Skip this window: .* left on"]),
     "window closed": (NO_CHECK, ["add schedule", 1300], ["Only a user or a power cut"]),
     "window closed in use": (CHECKED, ["use", "add schedule", 1300], ["in use: smbd"]),
-    "dry run, booting": (CHECKED, ["claim m", 15, "dry run"], ["would check that machine m is ready"]),
-    "dry run, reclaimed": (CHECKED, [ON, "dry run", "reclaim m --yes", 5], ["would leave machine m to its owner"]),
 }
 IN_CI = {"ready", "released while silent", "no check", "wake-only"}
 

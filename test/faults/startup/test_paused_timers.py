@@ -1,6 +1,5 @@
-"""A claim's timers do not run while another controller has cordoned its Node, or during a freeze or dry run."""
+"""A claim's timers do not run while another controller has cordoned its Node, or during a freeze."""
 
-from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -103,26 +102,17 @@ def test_timers_resume_when_node_is_uncordoned_but_still_unusable(cluster):
     cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=260, step=10)
 
 
-def set_pause(cluster, pause, *, paused):
-    if pause == "dry run":
-        cluster.assembly = replace(cluster.assembly, dry_run=paused)
-        cluster.restart()
-    else:
-        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "no end" if paused else None})
-
-
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("pause", ["dry run", "freeze without end"])
-def test_claim_keeps_its_time_through_weeks_of_pause(cluster, pause):
+def test_claim_keeps_its_time_through_weeks_of_pause(cluster):
     cluster.add_machine(boot_seconds=5)
-    set_pause(cluster, pause, paused=True)
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "no end"})
     claim = cluster.create_claim()
     cluster.run(5)
     for days in (8, 30):
         skip_ahead(cluster, days=days)
         cluster.run(5)
         assert cluster.phase(claim) == "pending"
-    set_pause(cluster, pause, paused=False)
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: None})
     skip_ahead(cluster, days=60)
     cluster.run(1)
     remaining = cluster.refetch(claim).spec.deadline_at - cluster.operator.clock.now()

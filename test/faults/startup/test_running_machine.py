@@ -1,6 +1,5 @@
 """A claim that finds its machine running waits, without a timeout, while the node is Ready but cannot accept pods."""
 
-from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -119,10 +118,6 @@ def test_adoption_does_not_time_out_when_operator_is_down_past_its_deadline(clus
 
 
 def set_pause(cluster, pause, *, paused):
-    if pause == "dry run":
-        cluster.assembly = replace(cluster.assembly, dry_run=paused)
-        cluster.restart()
-        return
     end = format_time(cluster.time.now() + timedelta(hours=2)) if pause == "freeze" else "no end"
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: end if paused else None})
 

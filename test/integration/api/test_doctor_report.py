@@ -76,7 +76,7 @@ def plant(api, namespace):
         "image": "example.com/operator:1",
         "args": [
             "manager",
-            "--dry-run",
+            "--wake-on-lan",
             "--notify-url=https://planted.invalid",
             "--notify-url",
             "http://planted.invalid",
@@ -117,7 +117,14 @@ def write_report(tmp_path):
 def test_report_has_results_objects_and_events_while_the_operator_is_down(api, control_plane, namespace, write_report):
     plant(api, namespace)
     report = write_report(control_plane.kubeconfig, namespace, code=1)
-    for expected in ("Kubernetes v1.", "FAIL  Operator", "http://plug.invalid", "--dry-run", "77m", "the Job failed"):
+    for expected in (
+        "Kubernetes v1.",
+        "FAIL  Operator",
+        "http://plug.invalid",
+        "--wake-on-lan",
+        "77m",
+        "the Job failed",
+    ):
         assert expected in report
 
 

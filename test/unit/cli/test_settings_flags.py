@@ -42,9 +42,14 @@ def test_manager_help_shows_at_most_20_flags_and_names_the_reference():
     text = CliRunner().invoke(manager.app, ["--help"]).stdout
 
     shown = set(re.findall(r"^  (?:-\w, )?(--[a-z-]+)", text, re.MULTILINE)) - {"--help"}
-    assert {"--dry-run", "--namespace", "--job-timeout"} <= shown
+    assert {"--namespace", "--job-timeout"} <= shown
     assert len(shown) <= 20
     assert docs_link("reference/settings.md") in text
+
+
+def test_manager_rejects_the_dry_run_flag():
+    result = CliRunner().invoke(manager.app, ["--dry-run"])
+    assert (result.exit_code, "No such option" in result.output) == (2, True)
 
 
 def test_command_receives_settings_flags_and_its_own_options(app, received):

@@ -71,11 +71,6 @@ def test_freeze_reason_is_reduced_to_one_short_line(make, make_pool):
     assert len(text) < 500
 
 
-def test_dry_run_freezes_every_pool(make, make_pool):
-    assert find_active_freeze(make_pool(), make.at(0), dry_run=True).cause is FreezeCause.DRY_RUN
-    assert find_active_freeze(None, make.at(0), dry_run=True).cause is FreezeCause.DRY_RUN
-
-
 @pytest.mark.parametrize("operation", [Operation.START_NODE, Operation.SHUTDOWN_NODE])
 def test_uncached_check_rejects_every_job_in_frozen_pool(make, make_frozen_pool, operation):
     is_startup = operation is Operation.START_NODE

@@ -76,9 +76,6 @@ spec:
             {{- if .Values.clusterAutoscaler.enabled }}
             - '--autoscaler={{ .Release.Namespace }}/homelab-cluster-autoscaler'
             {{- end }}
-            {{- if .Values.dryRun }}
-            - --dry-run
-            {{- end }}
             {{- if .Values.notifications.enabled }}
             - --notify-url-file=/etc/notify/url
             {{- end }}

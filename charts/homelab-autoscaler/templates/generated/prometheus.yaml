@@ -307,7 +307,7 @@ spec:
             severity: critical
         - alert: HomelabAutoscalerUpsBlocked
           annotations:
-            description: 'The machines lose power when the battery is empty. End the freeze or the dry run.'
+            description: 'The machines lose power when the battery is empty. End the freeze.'
             runbook_url: 'docs/reference/reasons.md#upsblocked'
             summary: 'Pool {{ "{{" }} $labels.group }} is on battery and cannot shed its machines'
           expr: 'max by (group) (homelab_autoscaler_group_condition{condition="UpsBlocked",status="True"}) == 1'

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 
@@ -180,7 +180,7 @@ class Homelab:
 
     def scale_down(self, machine: Machine) -> str:
         claim, node = self.active_claim(machine), self.cluster.node(machine.name)
-        if claim is None or claim.deleting or claim.phase != "ready" or node is None or self._is_paused():
+        if claim is None or claim.deleting or claim.phase != "ready" or node is None or self._is_frozen():
             return ""
         if names.ANNOTATION_SCALE_DOWN_DISABLED in node.metadata.annotations or self.cluster.operator is None:
             return ""
@@ -238,13 +238,6 @@ class Homelab:
             return ""
         self._annotate_group(None)
         return "the pool is unfrozen"
-
-    def toggle_dry_run(self, _: Machine) -> str:
-        cluster = self.cluster
-        cluster.kill_operator()
-        cluster.assembly = replace(cluster.assembly, dry_run=not cluster.assembly.dry_run)
-        cluster.start()
-        return f"the operator restarts {'in' if cluster.assembly.dry_run else 'without'} dry-run mode"
 
     def stop_operator(self, _: Machine) -> str:
         if self.cluster.operator is None:
@@ -402,9 +395,6 @@ class Homelab:
         freeze = Freeze.read(self.cluster.get(Group, "pool"))
         return freeze is not None and freeze.is_active(self.cluster.time.now())
 
-    def _is_paused(self) -> bool:
-        return self.cluster.assembly.dry_run or self._is_frozen()
-
 
 FEATURES: Final[dict[str, tuple[Callable[[Homelab, Machine], str], ...]]] = {
     "manual claims": (Homelab.claim, Homelab.claim_for_a_while, Homelab.claim_for_a_while, Homelab.unclaim),
@@ -412,7 +402,6 @@ FEATURES: Final[dict[str, tuple[Callable[[Homelab, Machine], str], ...]]] = {
     "schedules": (Homelab.create_schedule,) * 4 + (Homelab.delete_schedule, Homelab.toggle_schedule),
     "kill switch": (Homelab.create_schedule, Homelab.toggle_kill_switch),
     "freeze": (Homelab.freeze, Homelab.unfreeze),
-    "dry run": (Homelab.toggle_dry_run,),
     "restarts": (Homelab.stop_operator, Homelab.crash_operator_soon),
     "reclaim": (Homelab.reclaim, Homelab.start_game, Homelab.return_machine, Homelab.return_machine),
     "power button": (Homelab.power_on,) * 4 + (Homelab.power_off,),

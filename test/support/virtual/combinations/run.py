@@ -39,11 +39,11 @@ if TYPE_CHECKING:
     from virtual.combinations.homelab import Machine
 
 _FEATURE_SHARE: Final = 0.55
-"""Each seed uses only some features. Otherwise a freeze, a dry run or a reclaim would block most of every run."""
+"""Each seed uses only some features. Otherwise a freeze or a reclaim would block most of every run."""
 _PAUSES: Final = (0, 2, 12, 30, 30, 70, 70, 150, 150, 400, 800)
 """Seconds between two actions."""
 _CATCH_UP_SECONDS: Final = 6
-"""How long the operator runs after an outage or a dry run before the next action."""
+"""How long the operator runs after an outage before the next action."""
 _LIVENESS_SECONDS: Final = 3600
 _SHED_SECONDS: Final = 900
 _QUIET_SECONDS: Final = 1200
@@ -59,7 +59,7 @@ _REMOVE_REQUESTS: Final = (Homelab.delete_schedule, Homelab.unclaim, Homelab.lea
 _SETTINGS: Final = {"drain_interval": 10.0, "claim_record_wait": 0.0}
 """A blocked drain polls less often to save time. Waiting inside a call would never end on virtual time."""
 _TIME_LIMITS: Final = (monitors.OffOutsideWindow, monitors.ReadyOrEndedInTime, monitors.NoStaleLocksOrCordons)
-"""These time limits do not hold during a freeze, a dry run or an outage. `wind_down` checks liveness instead."""
+"""These time limits do not hold during a freeze or an outage. `wind_down` checks liveness instead."""
 
 
 @dataclass(frozen=True)
@@ -167,7 +167,7 @@ class _Scenario:
     def play(self, *, keep_off: bool) -> None:
         rng, homelab = self._rng, self.homelab
         features = [name for name in FEATURES if rng.random() < _FEATURE_SHARE]
-        if "slow Jobs" in features and {"restarts", "dry run"} & {*features}:
+        if "slow Jobs" in features and "restarts" in features:
             features.remove("slow Jobs")  # Only a running operator can stop a Job that is no longer needed.
         homelab.note(f"features: {', '.join(features)}")
         homelab.build()
@@ -194,8 +194,6 @@ class _Scenario:
             description = "the operator crashed during a call from Cluster Autoscaler"
         if description:
             self.homelab.note(f"{machine.name}: {description}")
-        if action is Homelab.toggle_dry_run and not self._cluster.assembly.dry_run:
-            self._run(_CATCH_UP_SECONDS)
         return bool(description)
 
     def _pause(self) -> None:
@@ -225,10 +223,8 @@ class _Scenario:
 
     def wind_down(self) -> None:
         """Check liveness: without obstacles, every machine reaches its requested state. Without requests, it is off."""
-        homelab, cluster = self.homelab, self._cluster
+        cluster = self._cluster
         cluster.observe = lambda _: None
-        if cluster.assembly.dry_run:
-            self._act(Homelab.toggle_dry_run, homelab.machines[0])
         if cluster.operator is None:
             self._start_operator()
         self._check_requests_are_met()

@@ -1,4 +1,4 @@
-"""Tests for how `status` and `explain` show a pool that is frozen or in dry-run mode."""
+"""Tests for how `status` and `explain` show a pool that is frozen."""
 
 import io
 from dataclasses import replace
@@ -61,13 +61,3 @@ def test_row_of_a_waiting_machine_shows_only_the_end_of_the_freeze(make, make_po
     slot = make.slot(status={"conditions": [waiting]})
     (row,) = summarize_slots(PoolSnapshot((make_pool(until=60),), (slot,), at=make.at(10)))
     assert row.reason == "Waiting: pool pool is frozen until 2026-03-04T09:39:15Z"
-
-
-def test_status_and_explain_show_dry_run(make, settings, make_pool):
-    condition = {"type": "Frozen", "status": "True", "reason": "DryRun"}
-    for status, is_dry_run in (("True", True), ("False", False)):
-        group = make_pool(conditions=[{**condition, "status": status}])
-        lines = render_lines(overview(PoolSnapshot((group,), (make.slot(),), at=make.at(10)), "lab"))
-        assert any(line.endswith("; dry run") for line in lines) is is_dry_run
-        explanation = explain_slot(make.snapshot(make.claim(phase="pending"), group=group), settings, CommandBuilder())
-        assert ("dry-run mode" in explanation.next) is is_dry_run
