@@ -55,7 +55,7 @@ def find_need(actor: Actor, slot: Node) -> Need | None:
     """Return what keeps the machine on after its claim is released, or None if nothing does."""
     group, now = find_pool(actor.client, slot), actor.clock.now()
     schedules, lookup = list_slot_schedules(actor.client, slot), SlotSchedules(ScheduleStateCache())
-    is_withheld = slot.spec.paused or find_keep_off(slot, now) or why_claim_rejected(slot, group)
+    is_withheld = find_keep_off(slot, now) or why_claim_rejected(slot, group)
     if is_withheld or lookup.find_closed(schedules, now):
         return None
     if lookup.is_claim_due(schedules, now):

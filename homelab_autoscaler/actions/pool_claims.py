@@ -38,7 +38,7 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool)
     """Keep the machine on until `expires_at` or `release`. A user's own claim is extended, but never shortened.
 
     Raises:
-        ActionError: The machine is paused or kept off, or `claims.claim` would reject it.
+        ActionError: The machine is kept off, or `claims.claim` would reject it.
     """
     slot_claims = list_claims_for_slots(actor.client, slot.namespace, {slot.name})
     current = next((entry for entry in slot_claims if entry.wants_machine), None)
@@ -56,8 +56,6 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool)
         annotations[ANNOTATION_OUTSIDE_WINDOW] = "true"
     if existing is not None and source_of(existing) is MANUAL:
         outcome = claims.update_claim(actor, existing, expires_at, annotations)
-    elif slot.spec.paused:
-        raise ActionError(f"cannot claim {slot.name}: it is paused. Set spec.paused of its slot to false.")
     elif keep_off := find_keep_off(slot, actor.clock.now()):
         raise ActionError(f"cannot claim {slot.name}: it is {keep_off.describe()}. Claim it by name instead.")
     elif problem := unreadable_keep_off(slot):

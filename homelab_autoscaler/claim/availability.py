@@ -39,7 +39,6 @@ class ObstacleKind(Enum):
     POWER_CUT = auto()
     CLAIMED = auto()
     POWER_CYCLE_TEST = auto()
-    PAUSED = auto()
     SHARED_NODE = auto()
     SHARED_DEVICE = auto()
     GROUP_CONFLICT = auto()
@@ -134,8 +133,6 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
 
 def _spec_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
     slot = inputs.slot
-    if slot.spec.paused:
-        yield Obstacle(ObstacleKind.PAUSED, "it is paused (spec.paused)")
     if inputs.conflicting_slots:
         yield Obstacle(
             ObstacleKind.SHARED_NODE, f"it has the same node name as slot {', '.join(inputs.conflicting_slots)}"

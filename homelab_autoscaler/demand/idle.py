@@ -383,9 +383,6 @@ def _find_blockers(
         yield reason, None
     if is_under_test(slot):
         yield "a power test is running", None
-    if slot.spec.paused and any(map(is_instance_manager, view.pods_on(name))):
-        # A paused slot gets no new claim, so a drain that Longhorn blocks could not be given up.
-        yield f"its slot is paused and it runs Longhorn. Run `homelab-autoscaler unclaim {slot.name}`", None
     is_disabled = annotations.get(names.ANNOTATION_SCALE_DOWN_DISABLED) == "true"
     if is_disabled and names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR not in annotations:
         yield f"node {name} has the annotation {names.ANNOTATION_SCALE_DOWN_DISABLED}", None

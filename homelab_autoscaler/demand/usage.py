@@ -166,7 +166,7 @@ class Usage:
     def _may_wait_for_replacements(self, slot: Node) -> bool:
         """Return whether the drain can still be cancelled before `onTimeout: Force` deletes the remaining replicas."""
         group = self.view.group_of(slot)
-        if group is None or slot.spec.paused:  # A paused slot gets no new claim.
+        if group is None:
             return False
         started_at = self._drain_start(slot)
         timeouts = [claim.spec.drain_timeout for claim in self.view.claims_of(slot) if claim.active]

@@ -61,8 +61,8 @@ def power_cycle_blockers(
 ) -> Iterator[str]:
     """Yield the reasons why the machine cannot be tested now, simplest first.
 
-    A slot that is paused or exhausted (too many failed boots) may be tested, because that is how a user finds out
-    whether it works again.
+    A slot that is exhausted (too many failed boots) may be tested, because that is how a user finds out whether
+    it works again.
     """
     slot, observation = slot_state.slot, slot_state.observation
     if slot.spec.probe and observation.is_running and not slot.spec.has_shutdown:
@@ -71,7 +71,7 @@ def power_cycle_blockers(
         yield f"{observation.unusable_reason}. If it is off, run `homelab-autoscaler unclaim {slot.name}` first"
     if slot.spec.has_shutdown:
         yield from _power_off_blockers(client, slot)
-    ignored_kinds = {ObstacleKind.PAUSED, ObstacleKind.EXHAUSTED}
+    ignored_kinds = {ObstacleKind.EXHAUSTED}
     if restorable_claim(slot_state) or runs_without_claim(slot_state):
         # The test powers this machine off first, and the operator restores its claim afterwards.
         ignored_kinds |= IGNORED_IN_HANDOVER

@@ -85,7 +85,7 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
             annotations=annotations,
             requested_by=manual.spec.requested_by,
         )
-    if resumed is not None or slot.spec.paused or operator.schedule_objection(snapshot, None):
+    if resumed is not None or operator.schedule_objection(snapshot, None):
         return resumed
     intents = inputs.intents(slot_controller_only=slot_controller_only)
     may_hand_over = not slot_controller_only and (snapshot.owning_claim is not None or snapshot.may_be_running)

@@ -41,7 +41,6 @@ _BRIEF_OBSTACLES: Final = {
     ObstacleKind.JOB_RUNNING,
     ObstacleKind.SHUTDOWN_PENDING,
 }
-_OBSTACLES_TO_NEW_CLAIMS: Final = {ObstacleKind.PAUSED, ObstacleKind.EXHAUSTED}
 _CONFIG_ERRORS: Final = {SlotCondition.INVALID_SLOT, SlotCondition.UNKNOWN_GROUP}
 
 
@@ -63,7 +62,7 @@ def _host_problems(host: SlotSnapshot, inputs: IntentInput) -> Iterator[str]:
     """Yield the reasons why the host cannot get a ready claim now, other than a boot or a shutdown in progress."""
     slot, claim = host.slot, host.owning_claim
     is_claimed = claim is not None and claim.wants_machine
-    ignored = _BRIEF_OBSTACLES | (_OBSTACLES_TO_NEW_CLAIMS if is_claimed else set())
+    ignored = _BRIEF_OBSTACLES | ({ObstacleKind.EXHAUSTED} if is_claimed else set())
     state = AvailabilityInput(slot, host.claims, host.jobs, host.node, host.is_reclaimed, group=host.group)
     yield from (
         entry.message for entry in find_obstacles(state, host.now, inputs.settings) if entry.kind not in ignored

@@ -15,7 +15,6 @@ from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.expected_metadata import (
     DEFAULT_LABELS,
     DEFAULT_PODS,
-    bootable,
     permanent_taints,
     remembered_nodes,
 )
@@ -53,7 +52,7 @@ def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
     }
     name = f"{group.name}-template"
     labels[names.LABEL_HOSTNAME] = name
-    annotations = _common_entries([configured_metadata(slot, group).annotations for slot in bootable(slots)])
+    annotations = _common_entries([configured_metadata(slot, group).annotations for slot in slots])
     return pb.Node(
         metadata=pb.ObjectMeta(name=name, labels=labels, annotations=annotations),
         spec=pb.NodeSpec(taints=[_to_taint_message(taint) for taint in permanent_taints(group, slots)]),
@@ -95,7 +94,7 @@ def _configured_resources(slots: Sequence[Node], nodes: Sequence[CoreNode]) -> d
     registered = {node.name: node.status.allocatable for node in nodes}
     listed: set[str] = set()
     machines, configured_machines = [], []
-    for slot in bootable(slots):
+    for slot in slots:
         record = RememberedNode.read(slot)
         reported = (record.allocatable if record else {}) or registered.get(slot.spec.kubernetes_node_name, {})
         configured = valid_quantities(slot.spec.node_capacity)
@@ -157,7 +156,7 @@ def _shared_labels(group: Group, slots: Sequence[Node]) -> dict[str, str]:
         return group.spec.node_labels
     listed: set[str] = set()
     machines, known_machines = [], []
-    for slot in bootable(slots):
+    for slot in slots:
         record, configured = RememberedNode.read(slot), configured_metadata(slot, group).labels
         listed.update(configured)
         machines.append((record.fit_labels if record else {}) | configured)

@@ -280,9 +280,7 @@ def _ready_condition(
     if not requests_machine:
         return new_condition(MachineCondition.READY, True, reason, message)
     # The status is Unknown if the node is in another cluster.
-    is_followed = (
-        machine.status != "False" or machine.reason == MachineReason.SLOT_PAUSED or snapshot.observed.in_intended_state
-    )
+    is_followed = machine.status != "False" or snapshot.observed.in_intended_state
     return new_condition(MachineCondition.READY, is_followed, machine.reason, message)
 
 

@@ -29,14 +29,9 @@ _TRANSIENT_TAINTS: Final = frozenset(
 )
 
 
-def bootable(slots: Sequence[Node]) -> Sequence[Node]:
-    """Return the slots that describe a pool. Paused machines count only if there are no others."""
-    return [slot for slot in slots if not slot.spec.paused] or slots
-
-
 def remembered_nodes(slots: Sequence[Node]) -> list[RememberedNode]:
-    """Return the records of the bootable slots."""
-    return [record for slot in bootable(slots) if (record := RememberedNode.read(slot))]
+    """Return the records of the slots that have one."""
+    return [record for slot in slots if (record := RememberedNode.read(slot))]
 
 
 def permanent_taints(group: Group, slots: Sequence[Node], observed: Sequence[Taint] | None = None) -> list[Taint]:

@@ -1,6 +1,6 @@
 """Keep off: a user's request that nothing powers a machine on, for a time or until the user ends it.
 
-`spec.paused` cannot serve, because it has no end and no author, and GitOps tools revert it. See docs/design/claims.md.
+It is an annotation, because GitOps tools would revert a field of the spec. See docs/design/claims.md.
 """
 
 from __future__ import annotations

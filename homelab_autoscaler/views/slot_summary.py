@@ -234,8 +234,6 @@ def _blocking_reason(machine: MachineObjects) -> str:
 
 
 def _off_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:
-    if machine.slot.spec.paused:
-        return "paused, so it is not offered for claims"
     if find_power_cut(machine.group):
         return "stays off during the power cut"
     if cordon := find_cordon_obstacle(machine.slot, machine.group, machine.node):

@@ -47,7 +47,7 @@ class CommandBuilder:
 
 
 def sentence(text: str) -> str:
-    """Return a message as a sentence. A name or field at its start, such as `spec.paused`, keeps its case."""
+    """Return a message as a sentence. A name or field at its start, such as `spec.power`, keeps its case."""
     first_word, space, rest = text.removesuffix(".").partition(" ")
     if first_word.isalpha() and first_word.islower():
         first_word = first_word.capitalize()

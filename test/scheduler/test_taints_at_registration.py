@@ -37,7 +37,7 @@ def cluster(tmp_path, monkeypatch):
 def register(cluster, name):
     """Register a Node that is Ready at once. Return whether a waiting pod without the toleration lands on it."""
     client, pool = cluster.client, cluster.pool()
-    pool.create_slot(name, name, nodeTaints=[TAINT], paused=True)
+    pool.create_slot(name, name, nodeTaints=[TAINT])
     create_pending_pod(client, name, "default", nodeSelector={"name": name})
     create_pending_pod(client, f"{name}-tolerant", "default", nodeSelector={"name": name}, tolerations=[TAINT])
     pool.until("the pod waits", lambda: client.get(Pod, f"{name}-tolerant", "default").status.conditions)

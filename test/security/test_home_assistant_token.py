@@ -104,7 +104,7 @@ def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
         lambda: patch(NodeClaim, foreign.name, metadata=released),
         lambda: claim("IncreaseSize"),
         lambda: claim(finalizers=["example.com/forever"]),
-        lambda: patch(Node, slot, spec={"paused": True}),
+        lambda: patch(Node, slot, spec={"nodeLabels": {"a": "b"}}),
         lambda: patch(Node, slot, metadata={"annotations": {names.ANNOTATION_ABANDON: "uid"}}),
         lambda: patch(Node, slot, metadata={"labels": {"a": "b"}}),
         lambda: patch(Group, "pool", spec={"maxSize": 1}),

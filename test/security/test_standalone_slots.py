@@ -114,7 +114,7 @@ def test_slot_can_be_edited_and_corrected_after_a_node_takes_its_address(cluster
     status = {"addresses": [{"type": "InternalIP", "address": "127.0.9.8"}]}
     api.create("/api/v1/nodes", {"metadata": {"name": "overtaker"}, "status": status})
     cluster.plane.eventually(lambda: submit(api, slot(probe=tcp("127.0.9.8")))[0], "the webhook knows the node")
-    assert api.patch(f"{SLOTS}/overtaken", {"spec": {"paused": True}})["spec"]["paused"]
+    assert api.patch(f"{SLOTS}/overtaken", {"spec": {"watts": {"standby": 9}}})["spec"]["watts"]
     api.patch(f"{SLOTS}/overtaken", {"spec": {"probe": tcp()}})
     api.delete(f"{SLOTS}/overtaken")
     api.delete("/api/v1/nodes/overtaker")

@@ -176,8 +176,6 @@ class SlotSpec(Spec):
         list[Annotated[str, Bounds(min_length=1, max_length=256)]], ListType("set"), Bounds(max_items=64)
     ] = Field(default_factory=list)
     """Programs that trigger a reclaim when they start on the machine. Requires the reclaim agent."""
-    paused: bool = False
-    """Do not use this machine for new claims. Existing claims are not affected."""
     allow_control_plane: bool = False
     """Manage the node even if it has a control plane role or runs the operator. The installation must allow this."""
 

@@ -5746,9 +5746,6 @@ spec:
                   minLength: 1
                 x-kubernetes-list-type: set
                 maxItems: 64
-              paused:
-                description: Do not use this machine for new claims. Existing claims are not affected.
-                type: boolean
               allowControlPlane:
                 description: Manage the node even if it has a control plane role or runs the operator. The installation
                   must allow this.

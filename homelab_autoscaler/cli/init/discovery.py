@@ -82,7 +82,7 @@ def lookup_slot(machine: Machine, wake_on_lan: JsonObject, sender: CoreNode | No
     """Return a temporary slot with which the operator looks up the machine's MAC address.
 
     The real slot cannot be used, because with a wrong MAC address it could be powered off and never wake again. This
-    slot cannot be claimed, and neither its node nor its shutdown host exists.
+    slot is alone in a pool of size 0, and neither its node nor its shutdown host exists.
     """
     unique = secrets.token_bytes(3)  # No two slots may have the same MAC address or host.
     startup: JsonObject = {"wakeOnLan": {**wake_on_lan, "mac": f"02:00:00:{unique.hex(':')}"}}
@@ -97,7 +97,6 @@ def lookup_slot(machine: Machine, wake_on_lan: JsonObject, sender: CoreNode | No
         },
         "spec": {
             "kubernetesNodeName": f"{name}.invalid",
-            "paused": True,
             "power": {"startup": startup, "shutdown": {"talos": {"node": f"{name}.invalid", "secretName": "unused"}}},
         },
     }
@@ -128,13 +127,13 @@ def mac_address(installation: Installation, machine: Machine, wake_on_lan: JsonO
 def probe_from_cluster(installation: Installation, probe: JsonObject) -> Node:
     """Return a slot whose status has the operator's result for `probe`, or none after a timeout. Raises ApiError.
 
-    The slot is temporary, cannot be claimed and has no shutdown.
+    The slot is temporary, is alone in a pool of size 0, and has no shutdown.
     """
     name, clock = f"probe-{secrets.token_hex(3)}", installation.clock
     startup = {"http": {"address": f"http://{name}.invalid", "powerOn": {"path": "/"}}}
     body = {
         "metadata": {"name": name, "labels": {names.LABEL_GROUP: name}},
-        "spec": {"probe": probe, "paused": True, "power": {"startup": startup}},
+        "spec": {"probe": probe, "power": {"startup": startup}},
     }
     deadline = clock.monotonic() + installation.timeout
     with _temporary_slot(installation, body):

@@ -21,7 +21,7 @@ def how_to_unblock(view: ClusterView, slot: Node, now: datetime) -> str:
     group = view.group_of(slot)
     is_killed = any(schedule.spec.kill_switch for schedule in view.schedules_of(slot))
     is_pool_blocked = find_power_cut(group) or find_active_freeze(group, now)
-    if is_killed or is_pool_blocked or slot.spec.paused or view.availability(slot).reclaimed:
+    if is_killed or is_pool_blocked or view.availability(slot).reclaimed:
         return f"Run `homelab-autoscaler explain {slot.name}` to see how to make the machine available"
     effect = ", which ends the keep-off" if find_keep_off(slot, now) else ""
     return f"To boot it now, run {_claim_command(view, slot.name, [slot])}{effect}"

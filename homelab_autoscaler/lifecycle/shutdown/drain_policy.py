@@ -158,8 +158,6 @@ def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> boo
         return True
     if is_cancelled_if_stuck(snapshot) and (pods is None or any(map(is_instance_manager, pods))):
         return False  # The machine may have the last replica of a Longhorn volume. The release is given up instead.
-    if snapshot.slot.spec.paused and is_cancelled_if_stuck(snapshot) and snapshot.takeover.cause is Cause.IDLE:
-        return False  # A paused slot gets no new claim, so its remaining replicas cannot cancel the drain.
     if _pool_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE:
         return True
     boot_at = _failed_boot_at(snapshot)

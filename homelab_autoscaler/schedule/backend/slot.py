@@ -89,7 +89,6 @@ _OBSTACLE_REASONS: Final = {
     ObstacleKind.SHARED_NODE: MachineReason.INVALID_SLOT,
     ObstacleKind.GROUP_CONFLICT: MachineReason.INVALID_SLOT,
     ObstacleKind.NEWER_SCHEMA: MachineReason.INVALID_SLOT,
-    ObstacleKind.PAUSED: MachineReason.SLOT_PAUSED,
     ObstacleKind.EXHAUSTED: MachineReason.EXHAUSTED,
 }
 """The condition reason for each obstacle to claiming a slot. All other obstacles are reported as SlotBusy."""

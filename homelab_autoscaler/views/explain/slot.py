@@ -294,9 +294,7 @@ def _describe_next_start(snapshot: SlotSnapshot, closed_schedule: ClosedSchedule
     stays_off = f"It stays off until {dependent}{describe_requesters(snapshot.slot, snapshot.group)} claims it."
     stays_off += " If you power it on, it stays on." if find_interrupted_claim(snapshot.slot, snapshot.claims) else ""
     powers_on = f"The operator powers it on{' when its host is ready' if snapshot.awaited_host else ''}."
-    if snapshot.slot.spec.paused:
-        stays_off = "It stays off. Its slot is paused (spec.paused), so it is not offered for new claims."
-    elif find_power_cut(snapshot.group):
+    if find_power_cut(snapshot.group):
         stays_off = powers_on = "It stays off until the power cut is over."
     elif cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
         stays_off = f"It stays off and is not offered for new claims, because {cordon.message}."
@@ -450,9 +448,6 @@ def _claim_action(
 ) -> Action:
     if closed_schedule is not None and closed_schedule.kill_switch:
         return Action("To allow claims again, set spec.killSwitch of the ScheduledMachine to false", None)
-    if snapshot.slot.spec.paused:
-        patch = commands.kubectl_on("patch", snapshot.slot, "--type=merge", "-p", '{"spec":{"paused":false}}')
-        return Action("Allow claims again", patch)
     claim = snapshot.owning_claim
     if status in {DisplayStatus.OFF, DisplayStatus.UNKNOWN}:
         description = "Power the machine on"

@@ -144,7 +144,6 @@ def _claim_obstacle(machine: MachineTarget) -> str:
         (slot.deleting, "is being deleted"),
         (objects.reclaim is not None, "is reclaimed. Return it first"),
         (slot.status.display_status is DisplayStatus.UNMANAGED, "is not managed. Correct its slot first"),
-        (slot.spec.paused, "is paused. Set spec.paused of its slot to false"),
         (cut and cut.forbids_claims, "stays off during the power cut. Try again when its pool has resumed"),
         (machine.schedule and machine.schedule.state.kill_switch, "has a schedule whose spec.killSwitch is true"),
         (holder and holder.deleting, "is shutting down. Try again when it is off"),

@@ -16,13 +16,14 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as cli_claim
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 pytestmark = pytest.mark.faults
@@ -144,7 +145,7 @@ BLOCKERS = {
         c.get(Group, "pool"), {Freeze.annotation: "2100-01-01T00:00:00Z" if on else None}
     ),
     "reclaim": _reclaim,
-    "paused": lambda c, on: c.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"paused": on}})),
+    "keep-off": lambda c, on: c.annotate(c.slot(), {KeepOff.annotation: "true" if on else None}),
     "maxSize": lambda c, on: c.apply_group(maxSize=0 if on else 1),
     "window": lambda c, on: _schedule(c, is_open=not on),
     "kill switch": lambda c, on: _schedule(c, kill_switch=on),
@@ -252,13 +253,14 @@ REQUESTS = {
 def test_request_takes_the_machine_over_without_a_power_command(cluster, cli, source, phase):
     call, request = REQUESTS[source]
     start_wake(cluster, phase, duration="1h", boot_seconds=20)
-    add_overdue(cluster, "next", slot={"paused": True})
+    add_overdue(cluster, "next")
+    cluster.annotate(cluster.slot("next"), {KeepOff.annotation: "true"})
     request(cluster, cli)
     cluster.until("handed over", lambda: requesting(cluster) == [("m", call, "ready")], within=90)
     assert (job_commands(cluster), cluster.target_size(), record(cluster).failures) == (["on"], 1, 0)
     is_protected = names.ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations
     assert is_protected is (source != "autoscaler")
-    cluster.client.patch(Node, "next", NAMESPACE, MergePatch({"spec": {"paused": False}}))
+    cluster.annotate(cluster.slot("next"), {KeepOff.annotation: None})
     cluster.until("the next machine is woken", lambda: cluster.power("next") == "up", within=30)
 
 

@@ -99,18 +99,3 @@ def test_finished_claim_with_foreign_finalizer_is_not_reconciled_repeatedly(clus
     reconciles = cluster.operator.reconcile_counts["claim"]
     cluster.run(60)
     assert cluster.operator.reconcile_counts["claim"] - reconciles < 5
-
-
-@pytest.mark.exhaustive
-def test_paused_slot_is_skipped_by_scale_up_but_follows_manual_claims(cluster):
-    cluster.add_machine("claimed", slot={"paused": True}, boot_seconds=10)
-    cluster.add_machine("idle", slot={"paused": True}, boot_seconds=10)
-    claim = cluster.create_manual_claim("mine", "claimed")
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert not cluster.increase_size()
-    cluster.client.patch(Node, "idle", "lab", MergePatch({"spec": {"paused": False}}))
-    cluster.run(1)
-    assert cluster.increase_size()
-    cluster.client.delete(NodeClaim, "mine", "lab")
-    cluster.until("off", lambda: is_off_and_idle(cluster, "claimed"))
-    assert job_commands(cluster, "claimed") == ["on", "off"]

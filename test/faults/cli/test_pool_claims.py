@@ -46,14 +46,11 @@ def test_pool_claim_reports_machines_that_it_cannot_claim_and_boots_the_others(c
     cluster.apply_group("other")
     add_machines(cluster, "free", "kept", "reclaimed")
     cluster.annotate(cluster.slot("kept"), {KeepOff.annotation: "{}"})
-    add_machines(cluster, "paused", slot={"paused": True})
     add_machines(cluster, "foreign", group="other")
     body = {"metadata": {"name": "reclaimed"}, "spec": {"slotRef": {"name": "reclaimed"}}}
     cluster.client.create_json(NodeReclaim, body, NAMESPACE)
     cluster.run(5)
-    with pytest.raises(
-        CommandError, match=r"(?s)kept: it is kept off.*paused: it is paused.*reclaimed: it is reclaimed"
-    ):
+    with pytest.raises(CommandError, match=r"(?s)kept: it is kept off.*reclaimed: it is reclaimed"):
         claim(pool="pool", wait=True)
     assert "free is ready" in capsys.readouterr().out
     assert requested(cluster) == {"free": Call.MANUAL}

@@ -7,8 +7,7 @@ from virtual.cluster import NAMESPACE
 
 from homelab_api.core.apps import Deployment
 from homelab_api.core.policy import PodDisruptionBudget
-from homelab_api.v2alpha1 import Call, Node
-from homelab_autoscaler.runtime import MergePatch
+from homelab_api.v2alpha1 import Call
 from kube_sandbox.kubelet.runtime import READY_SECONDS
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
@@ -76,10 +75,3 @@ def test_slow_replacement_cancels_the_drain_until_it_is_ready(cluster, drain):
 def test_machine_stays_on_if_its_pool_would_delete_both_replicas_at_once(cluster):
     place_replicas(cluster, 2, 30, {"onTimeout": "Force", "timeout": "0s"})
     assert (follow(cluster, 200), cluster.power()) == ((2, 1), "up")
-
-
-def test_drain_is_not_forced_if_the_slot_is_paused_between_two_evictions(cluster):
-    place_replicas(cluster, 2, 150, {"onTimeout": "Force", "timeout": "60s"})
-    cluster.until("the first eviction", lambda: len(nodes_of_ready_replicas(cluster)) == 1, within=200)
-    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"paused": True}}))
-    assert (follow(cluster, 300), cluster.power()) == ((1, 1), "off")

@@ -363,6 +363,3 @@ def test_machine_that_is_about_to_power_off_stays_on_after_a_change_that_rolls_o
     assert agent.is_rolled_out()
     wait_until_off(cluster, within=120)
     assert boots(cluster) == 1
-
-
-@pytest.mark.exhaustive

@@ -103,21 +103,15 @@ def test_kill_switch_has_no_effect_when_schedule_does_not_own_slot(active_workst
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.parametrize(
-    ("slot", "reason"),
-    [({"paused": True}, "SlotPaused"), ({"kubernetesNodeName": "node-other"}, "InvalidSlot")],
-    ids=["paused", "one node for two slots"],
-)
-@pytest.mark.matrix
-def test_unclaimable_slot_is_reported_and_claimed_once_fixed(cluster, slot, reason):
+def test_unclaimable_slot_is_reported_and_claimed_once_fixed(cluster):
     cluster.add_machine("other")
     cluster.run(2)
-    cluster.add_machine(slot=slot)
+    cluster.add_machine(slot={"kubernetesNodeName": "node-other"})
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.run(10)
-    assert condition_state(cluster, "MachineReady") == ("False", reason)
+    assert condition_state(cluster, "MachineReady") == ("False", "InvalidSlot")
     assert cluster.commands() == []
-    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"paused": False, "kubernetesNodeName": "node-m"}}))
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"kubernetesNodeName": "node-m"}}))
     cluster.until("active", lambda: phase(cluster) == "Active")
 
 
@@ -410,14 +404,10 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
 
 
 @pytest.mark.exhaustive
-def test_schedule_claims_a_running_machine_unless_paused_and_releases_it_when_disabled(cluster):
-    cluster.add_machine(on=True, boot_seconds=5, slot={"paused": True})
+def test_schedule_claims_a_running_machine_and_releases_it_when_disabled(cluster):
+    cluster.add_machine(on=True, boot_seconds=5)
     cluster.run(10)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
-    cluster.run(1)
-    assert active_claims(cluster) == []
-    assert condition_state(cluster, "MachineReady") == ("False", "SlotPaused")
-    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"paused": False}}))
     cluster.run(1)
     (claim,) = active_claims(cluster)
     assert claim_node_and_provider_id(cluster)[:2] == (claim.name, "node-m")

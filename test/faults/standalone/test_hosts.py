@@ -128,7 +128,6 @@ def test_guest_waits_for_readiness_probe_of_its_host(cluster):
 OBSTACLES = {
     "dead": lambda cluster: cluster.make_unbootable("host"),
     "kept off": lambda cluster: cluster.annotate(cluster.slot("host"), KeepOff().to_annotation()),
-    "paused": lambda cluster: patch_slot(cluster, "host", paused=True),
     "frozen": lambda cluster: cluster.annotate(
         cluster.get(Group, "hosts"), Freeze(cluster.time.now() + timedelta(hours=3)).to_annotation()
     ),

@@ -319,7 +319,6 @@ def test_adopted_machine_gets_idle_timeout_without_wake_on_demand(cluster):
     wait_for(cluster, "Off")
 
 
-@pytest.mark.exhaustive
 @pytest.mark.slow
 def test_autoscaler_and_pod_fit_ignore_standalone_machines(cluster):
     create_pending_pod(cluster.client, "large", cpu="64")

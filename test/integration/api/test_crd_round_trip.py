@@ -234,7 +234,6 @@ FULL_OBJECTS = [
             node_taints=[TAINT],
             taints_to_remove=[TAINT],
             kill_if_commands=["steam"],
-            paused=True,
             allow_control_plane=True,
         ),
         status=SlotStatus(

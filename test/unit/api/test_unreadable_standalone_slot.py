@@ -9,7 +9,10 @@ TARGET = {"host": "nas.lan", "port": 22}
 
 @pytest.mark.parametrize(
     ("change", "field"),
-    [({"paused": "later"}, "spec.paused"), ({"probe": {"tcpSocket": TARGET | {"port": "ssh"}}}, "spec.probe")],
+    [
+        ({"allowControlPlane": "later"}, "spec.allowControlPlane"),
+        ({"probe": {"tcpSocket": TARGET | {"port": "ssh"}}}, "spec.probe"),
+    ],
 )
 def test_slot_names_its_unreadable_field(change, field):
     spec = {"probe": {"tcpSocket": TARGET}, "startupPodSpec": {"image": "wake"}, **change}

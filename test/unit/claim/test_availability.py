@@ -18,10 +18,7 @@ def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings)
         ObstacleKind.SHUTDOWN_PENDING
     ]
     assert causes(make.slot(metadata={"annotations": {PowerTest.annotation: "{}"}})) == [ObstacleKind.POWER_CYCLE_TEST]
-    assert causes(make.slot(metadata={"deletionTimestamp": make.now}, spec={"paused": True})) == [
-        ObstacleKind.DELETING,
-        ObstacleKind.PAUSED,
-    ]
+    assert causes(make.slot(metadata={"deletionTimestamp": make.now})) == [ObstacleKind.DELETING]
     assert causes(claims=[make.claim()], reclaimed=True, same_node_slots=["b"]) == [
         ObstacleKind.RECLAIMED,
         ObstacleKind.CLAIMED,

@@ -17,6 +17,7 @@ from homelab_autoscaler.runtime.errors import (
     TransportError,
     UnavailableError,
 )
+from homelab_autoscaler.slot.keep_off import KeepOff
 
 
 def increase_error(env, delta, group="lab"):
@@ -78,11 +79,12 @@ def test_unknown_group_is_named_in_the_error(env):
 
 def test_too_few_free_slots_rejects_the_call_with_a_reason_per_slot(env):
     env.group()
-    paused, _ = env.slot("a", paused=True), env.slot("b")
+    kept_off, _ = env.slot("a"), env.slot("b")
+    make_kept_off(env, kept_off)
     error = increase_error(env, 2)
     assert error.code is ErrorCode.FAILED_PRECONDITION
     assert "1 of 2 slots are free" in error.message
-    assert f"{paused.name}: it is paused" in error.message
+    assert f"{kept_off.name}: it is kept off" in error.message
     assert env.requested_slots() == []
 
 
@@ -140,8 +142,8 @@ def make_reclaimed(env, slot):
     env.reclaim(slot)
 
 
-def make_paused(env, slot):
-    env.store.change(slot, {"spec": {"paused": True}})
+def make_kept_off(env, slot):
+    env.store.change(slot, {"metadata": {"annotations": {KeepOff.annotation: "true"}}})
 
 
 def make_on(env, slot):
@@ -187,7 +189,7 @@ def make_device_taken(env, slot):
         (make_claimed, ""),
         (make_claim_deleting, "is in use by claim"),
         (make_reclaimed, "reclaimed by its owner"),
-        (make_paused, "paused"),
+        (make_kept_off, "kept off"),
         (make_on, "still on"),
         (make_unready_but_alive, "still sending heartbeats"),
         (make_job_running, "one of its Jobs is still running"),

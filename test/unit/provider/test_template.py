@@ -123,7 +123,6 @@ def test_template_has_only_the_configured_keys_that_all_slots_agree_on(make_slot
     slots = [
         remembering(make_slot, "a", {}, nodeLabels={"zone": "attic"}, nodeAnnotations=agreed),
         make_slot("b", nodeLabels={"tier": "silver"}, nodeAnnotations=agreed | {"serial": "2"}),
-        make_slot("paused", nodeLabels={"disk": "hdd"}, paused=True),
     ]
     labels = {"tier": "gold", "disk": "ssd", "node.kubernetes.io/role": "a"}
     metadata = template_node(group(nodeLabels=labels), slots, []).metadata
@@ -191,7 +190,6 @@ def test_remembered_nodes_supply_what_the_specs_leave_out(make_slot):
     slots = [
         remembering(make_slot, "a", big | {"taints": taints}),
         remembering(make_slot, "b", {"allocatable": shared | {"memory": "4Gi"}, "labels": {"gpu": "yes"}}),
-        remembering(make_slot, "paused", {"allocatable": {"cpu": "1"}}, paused=True),
         make_slot("never-booted"),
     ]
     node = template_node(group(template={"capacity": {"cpu": "6"}}), slots, [])

@@ -231,7 +231,9 @@ def test_slot_with_disallowed_service_account_image_or_secret_is_denied(make, po
 
 def test_slot_that_predates_policy_stays_editable(make):
     old = make.slot(spec={"startupPodSpec": {"image": "old"}, "shutdownPodSpec": {"image": "local"}})
-    new = make.slot(spec={"startupPodSpec": {"image": "old"}, "shutdownPodSpec": {"image": "local"}, "paused": True})
+    new = make.slot(
+        spec={"startupPodSpec": {"image": "old"}, "shutdownPodSpec": {"image": "local"}, "nodeLabels": {"a": "b"}}
+    )
     assert slot_admission(make, policy=POLICY)(review(new, "UPDATE", old)).allowed
 
 

@@ -166,7 +166,7 @@ def test_update_is_rejected_only_if_it_adds_the_device():
     other, conflicting = slot("a", ipmi()), slot("b", ipmi())
 
     assert review(conflicting, other, old=slot("b", ipmi(address="own")))[0]
-    errors, (warning,) = review(slot("b", ipmi(secretName="new"), paused=True), other, old=conflicting)
+    errors, (warning,) = review(slot("b", ipmi(secretName="new"), nodeLabels={"a": "b"}), other, old=conflicting)
     assert errors == {}
     assert "also used by slot a" in warning
     assert review(slot("b", ipmi(address="own")), other, old=conflicting) == ({}, [])
@@ -237,7 +237,7 @@ def test_address_that_can_never_work_is_rejected_only_if_it_is_new():
         stored = slot("a", alone(driver))
         (message,) = review(stored)[0].values()
         assert fix in message.partition("is invalid")[2], driver
-        assert not review(slot("a", alone(driver), paused=True), old=stored)[0]
+        assert not review(slot("a", alone(driver), nodeLabels={"a": "b"}), old=stored)[0]
 
 
 def test_unusual_addresses_are_accepted():

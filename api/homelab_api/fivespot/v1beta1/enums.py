@@ -134,7 +134,6 @@ class MachineReason(StrEnum):
     MACHINE_READY = "MachineReady"
     MACHINE_NOT_READY = "MachineNotReady"
     NO_MACHINE = "NoMachine"
-    SLOT_PAUSED = "SlotPaused"
     EXHAUSTED = "Exhausted"
     """Too many boots in a row have failed."""
     SLOT_BUSY = "SlotBusy"

@@ -1964,9 +1964,6 @@ spec:
                     - key
                     - effect
                   x-kubernetes-list-type: map
-                paused:
-                  description: 'Do not use this machine for new claims. Existing claims are not affected.'
-                  type: boolean
                 power:
                   description: 'Built-in power drivers. Power-on and power-off each need either a driver or a custom pod.'
                   properties:

@@ -105,7 +105,6 @@ def status_reason(**objects):
         ({"slots": (slot(),)}, "not reconciled yet; check that the operator is running"),
         ({"slots": (slot("off"),)}, "not claimed"),
         ({"slots": (slot("off"),), "claims": (claim("completed"),)}, "not claimed"),
-        ({"slots": (slot("off", spec={"paused": True}),)}, "paused, so it is not offered for claims"),
         (
             {"slots": (slot("off", lastClaim={"name": "x", "phase": "failed", "reason": "MachineGone"}),)},
             "not claimed; the last claim failed (MachineGone)",
