@@ -14,8 +14,6 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, Literal
 
-from pydantic.alias_generators import to_camel
-
 from homelab_api.conditions import merge_conditions, new_condition, sanitize_message, without_conditions
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
@@ -24,7 +22,6 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.transitions import check_transition
 from homelab_autoscaler.claim.wording import describe_reason, is_failure
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ConflictError, patch_metadata, reread
-from homelab_autoscaler.slot.future_times import rewound_fields
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -152,12 +149,6 @@ class ClaimStatusWriter:
         """Merge conditions into the status. Nothing is written if they are unchanged."""
         publish_condition_warnings(self._events, claim, changes)
         return self._write(claim, fields={}, changes=changes)
-
-    def rewind_times(self, claim: NodeClaim, now: datetime) -> None:
-        """Set the future times of the status and its conditions to `now`."""
-        times = {to_camel(name): format_time(now) for name in rewound_fields(claim.status, now)}
-        conditions = [entry.model_copy(update=rewound_fields(entry, now)) for entry in claim.status.conditions]
-        self._write(claim, {**times, "conditions": [entry.to_json() for entry in conditions]})
 
     def set_idle(
         self,

@@ -17,7 +17,6 @@ from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.upcoming import settled_at
-from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.wake_backoff import TEMPLATE_KEY, TemplateBackoff, WakeBackoff, WakeOutcome
 
 if TYPE_CHECKING:
@@ -68,8 +67,6 @@ def backoff_rejection(record: WakeBackoff, pod: PodSummary, now: datetime) -> Re
 def current_record(slot: Node, view: ClusterView, settings: Settings, now: datetime) -> WakeBackoff:
     """Return the slot's record, updated with the current state of its claims and pods."""
     record, claims = WakeBackoff.read(slot), view.claims_of(slot)
-    latest = now + timedelta(seconds=settings.wake_backoff_max)
-    record = replace(record, backoffs={k: v for k, v in record.backoffs.items() if not is_far_ahead(v.until, latest)})
     if record.outcomes:
         claim = next((claim for claim in claims if claim.uid == record.claim_uid), None)
         if claim is not None:

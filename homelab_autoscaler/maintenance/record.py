@@ -13,7 +13,6 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.sources import MAINTENANCE, source_of
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
 from homelab_autoscaler.phase.history import last_running_at
-from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.power_cut import find_power_cut
 
@@ -56,7 +55,7 @@ def _follow_wake(snapshot: SlotSnapshot, record: MaintenanceRecord, now: datetim
     """Record the start of the latest maintenance claim, and once it has ended, its result."""
     wakes = {claim.metadata.creation_timestamp or now: claim for claim in snapshot.claims if is_wake(claim)}
     last = record.last_wake_at
-    if wakes and (last is None or max(wakes) > last or (is_far_ahead(last, now) and last not in wakes)):
+    if wakes and (last is None or max(wakes) > last):
         record = replace(record, last_wake_at=max(wakes), wake_in_progress=True)
     wake = wakes.get(record.last_wake_at) if record.last_wake_at else None
     if not record.wake_in_progress or (wake is not None and wake.wants_machine):

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.schedule.parser import duration_or_default
 from homelab_autoscaler.schedule.window import is_window_open, next_change
-from homelab_autoscaler.slot.future_times import is_far_ahead
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -94,7 +93,6 @@ def skip_until(schedule: ScheduleState, released_at: datetime, now: datetime) ->
         The end of the window that was open at `released_at`, but at most 24 hours after `released_at`. None if no
         window was open then, or if the skip is already over.
     """
-    released_at = now.replace(microsecond=0) if is_far_ahead(released_at, now) else released_at
     if schedule.calendar is None or not is_window_open(schedule.calendar, released_at, schedule.override):
         return None
     until = released_at + MAX_SKIP

@@ -36,6 +36,8 @@ class FreezeCause(StrEnum):
     FROZEN = "Frozen"
     UNREADABLE = "FreezeUnreadable"
     NEWER_SCHEMA = "NewerSchema"
+    TIME_IN_FUTURE = "TimeInFuture"
+    """Applies to one machine, not to its pool."""
 
 
 @dataclass(frozen=True)

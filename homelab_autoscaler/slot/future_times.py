@@ -14,11 +14,6 @@ def is_far_ahead(at: datetime | None, now: datetime) -> bool:
     return at is not None and at > now + TOLERANCE
 
 
-def times_of(obj: object) -> dict[str, datetime]:
-    """Return the fields of a model or record that hold a time, by name."""
-    return {name: value for name, value in vars(obj).items() if isinstance(value, datetime)}
-
-
 def rewound_fields(obj: object, now: datetime) -> dict[str, Any]:
-    """Return the changes that set each future time of a model or record to `now`, which restarts its timers."""
-    return {name: now for name, at in times_of(obj).items() if at > now}
+    """Return the changes that set each future time of a model to `now`, which restarts its timers."""
+    return {name: now for name, at in vars(obj).items() if isinstance(at, datetime) and at > now}

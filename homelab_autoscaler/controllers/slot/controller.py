@@ -21,7 +21,6 @@ from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
     activity,
     cleanup,
-    clock_repair,
     finalizer,
     hosts,
     maintenance,
@@ -41,8 +40,7 @@ from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
 from homelab_autoscaler.lifecycle.startup.cancel import cancel_obsolete_startup
-from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, ServerClock
-from homelab_autoscaler.slot.future_times import TOLERANCE
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -102,9 +100,6 @@ STAGES: Final = (
     Stage(when=lambda snapshot, _: bool(snapshot.leftover_message), steps=(status.report_leftover,), then=END),
     Stage(steps=(pause_drain,), on_stop=END),
     Stage(steps=(hosts.report_unavailable_host,)),
-    Stage(
-        steps=(clock_repair.rewind_times, clock_repair.delete_future_jobs), on_stop=END, on_denial=ContinueAt.NEXT_STAGE
-    ),
     # A deleted slot whose machine may still be on continues below, and is shut down like any other.
     Stage(when=lambda snapshot, _: snapshot.slot.deleting, steps=(finalizer.finalize,), on_stop=END),
     # These steps come before `check_config`, because a misconfigured or reclaimed slot needs them too.
@@ -261,13 +256,4 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .with_options(workers=deps.options.workers)
         .complete(ErrorReporter(deps, SlotReconciler(deps, monitor)))
     )
-
-    def restart_timers(jump: float) -> None:
-        if -jump > TOLERANCE.total_seconds():
-            deps.operator.started_at = deps.clock.now()
-            for slot in deps.cached.slots.list():
-                controller.enqueue(Request(slot.namespace, slot.name))
-
-    if isinstance(manager.clock, ServerClock):
-        manager.clock.on_jump(restart_timers)
     return controller.enqueue

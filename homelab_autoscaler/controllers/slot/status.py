@@ -97,7 +97,7 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Write the slot's phase and conditions: those that the steps put in `result`, and those computed here."""
-    slot = snapshot.slot
+    slot, freeze = snapshot.slot, snapshot.clock_freeze
     identity_conditions = conditions.machine_identity_conditions(snapshot)
     if snapshot.identity.wrong_machine_message:
         wrong_machine = identity_conditions[0]  # WrongMachine is always first in the list.
@@ -115,6 +115,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         skipped_metadata_condition(snapshot),
         capacity_mismatch_condition(snapshot),
         blocked_condition(snapshot),
+        freeze and new_condition(SlotCondition.NEEDS_HUMAN, True, freeze.cause, freeze.message),
     )
     for warning in filter(None, warnings):
         publish_if_changed(deps, snapshot, warning, reason=warning.type)

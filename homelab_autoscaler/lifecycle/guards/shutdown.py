@@ -125,7 +125,8 @@ def recovering(inputs: GuardInput) -> Blocked | None:
         return None
     if resumed_at is not None:
         # The sources cannot ask during a freeze or while the operator is down.
-        start = max(resumed_at, inputs.operator.started_at or resumed_at, _boot_end(inputs, resumed_at))
+        started_at = None if is_far_ahead(inputs.operator.started_at, snapshot.now) else inputs.operator.started_at
+        start = max(resumed_at, started_at or resumed_at, _boot_end(inputs, resumed_at))
         until = timeout_start(snapshot, start) + CLAIM_WAIT
         message = "the pool has resumed after a power cut, so the machine stays on briefly in case it is requested"
         return Blocked("PowerCut", message, until, effect=Effect.CANCEL) if snapshot.now < until else None

@@ -27,7 +27,6 @@ from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_dur
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import reread
-from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.power_cut import unclaimed_since_resume
 
 if TYPE_CHECKING:
@@ -72,7 +71,7 @@ def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: N
     if not _is_history_known(snapshot, claim):
         times = (*map(job_ended_at, snapshot.jobs), claim.metadata.creation_timestamp or snapshot.now)
         timeout = timedelta(seconds=settings.lock_timeout)
-        until = max([until, *(at + timeout for at in times if at and not is_far_ahead(at, snapshot.now))])
+        until = max([until, *(at + timeout for at in times if at)])
     return until if snapshot.now < until else None
 
 

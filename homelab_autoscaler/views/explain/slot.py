@@ -239,7 +239,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     """Return what happens if the user does nothing."""
     claim, freeze = snapshot.owning_claim, snapshot.freeze
     if freeze is not None:
-        return "The pool is frozen, so no machine in it is powered on or off until the freeze ends."
+        return "The machine is not powered on or off until the freeze ends."
     if snapshot.slot.deleting:
         return "The slot is being deleted. It disappears once the machine is off."
     if _is_job_stuck(snapshot):

@@ -132,11 +132,11 @@ def test_drain_ends_when_its_taint_has_a_future_timestamp(cluster):
     cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.create_pdb("app", {"app": "app"})
     now = cluster.time.now()
-    cluster.time.set(now + DECADE)
+    cluster.time.set(now + HOUR / 4)
     cluster.delete_claim(claim)
     cluster.until("drain started", lambda: cluster.node().spec.unschedulable)
     cluster.time.set(now)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900, step=5)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=1800, step=5)
     assert cluster.commands() == ["on", "off"]
 
 
