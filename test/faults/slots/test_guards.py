@@ -229,7 +229,8 @@ def check_locked(cluster, operation):
     cluster.annotate(cluster.slot(), lock)
     trigger()
     cluster.run(2)
-    assert "another-tool" in waiting_text(cluster, cluster.slot())
+    assert "another-tool" in cluster.condition(cluster.slot(), "Locked").message
+    assert not created_jobs(cluster, operation)
 
 
 def check_device_cooling_down(cluster, operation):

@@ -343,6 +343,18 @@ def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys)
         cli_freeze.freeze(["rack"], until="90m")
 
 
+@pytest.mark.slow
+def test_pool_that_is_frozen_before_its_slots_exist_powers_no_machine(cluster):
+    freeze(cluster, 86400)
+    cluster.add_machine(on=True)
+    cluster.add_machine("off")
+    cluster.create_claim("off")
+    cluster.run(600)
+    assert (cluster.commands(), cluster.commands("off"), cluster.node().spec.unschedulable) == ([], [], False)
+    unfreeze(cluster)
+    cluster.until("both act", lambda: (cluster.commands(), cluster.commands("off")) == (["off"], ["on"]), step=5)
+
+
 @pytest.mark.exhaustive
 def test_frozen_pool_adopts_running_workstation_afterwards_and_keeps_its_pods(cluster):
     cluster.apply_group(adoptRunningMachines=True)
