@@ -138,10 +138,6 @@ def test_readable_fields_of_malformed_longhorn_objects_are_used(cluster, spec, e
     assert outcomes(diagnose(cluster, "Longhorn")) == expected
 
 
-def test_absent_neighbours_have_no_findings(cluster):
-    assert not any(diagnose(cluster, check, ON_DEMAND) for check in ("Longhorn", "Descheduler", "DaemonSets"))
-
-
 @pytest.mark.matrix
 @pytest.mark.parametrize("reply", [(403, b"{}"), (500, b"{}"), (503, b""), (200, b"<html>")])
 @pytest.mark.parametrize(

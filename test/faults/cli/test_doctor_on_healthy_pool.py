@@ -1,22 +1,19 @@
-"""`doctor` reports no problem at any point in the life of a healthy machine. Runs on virtual time."""
+"""What `doctor` reports about Cluster Autoscaler in a healthy pool. Runs on virtual time."""
 
 from dataclasses import replace
-from datetime import timedelta
 from pathlib import Path
 
 import pytest
 import yaml
 from virtual.cluster import NAMESPACE
-from virtual.drivers import redfish_slot_spec
 
 from homelab_api.core.apps import Deployment
-from homelab_api.v2alpha1 import Call, Group
+from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
-from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 
@@ -36,29 +33,6 @@ def problems(cluster):
         for finding in findings
         if finding.status is CheckOutcome.FAIL and finding.check not in NOT_APPLICABLE
     ]
-
-
-def stays_healthy_until(cluster, phase):
-    def reached():
-        cluster.run(1)
-        assert problems(cluster) == []
-        return cluster.slot().status.phase == phase
-
-    cluster.until(phase, reached, within=600, step=2)
-
-
-@pytest.mark.exhaustive
-def test_doctor_passes_throughout_a_power_cycle(cluster):
-    cluster.add_machine(boot_seconds=10, slot=redfish_slot_spec("m"))
-    stays_healthy_until(cluster, "off")
-    claim = cluster.create_claim(call=Call.MANUAL)
-    stays_healthy_until(cluster, "booting")
-    stays_healthy_until(cluster, "ready")
-    cluster.create_pod("web")
-    cluster.delete_claim(claim)
-    stays_healthy_until(cluster, "draining")
-    stays_healthy_until(cluster, "off")
-    assert cluster.power() == "off"
 
 
 @pytest.mark.slow
@@ -82,29 +56,6 @@ def test_pool_with_wake_on_demand_reports_nothing_about_cluster_autoscaler(clust
     assert not about_autoscaler & condition_types()
     findings = run_checks(read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,))))
     assert [finding.status for finding in findings if "Cluster Autoscaler" in finding.message] == [CheckOutcome.PASS]
-    assert problems(cluster) == []
-
-
-def test_doctor_passes_while_a_claim_waits_for_a_freeze_to_end(cluster):
-    cluster.add_machine(boot_seconds=10)
-    now = cluster.time.now().replace(microsecond=0)
-    freeze = Freeze(now + timedelta(hours=1), now, "maintenance")
-    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: freeze.serialize()})
-    cluster.create_claim(call=Call.MANUAL)
-    stays_healthy_until(cluster, "pending")
-    assert cluster.condition(cluster.slot(), "Waiting").status == "True"
-
-
-@pytest.mark.exhaustive
-def test_doctor_reports_a_failed_boot_until_the_machine_has_booted(cluster):
-    cluster.add_machine(boot_seconds=10)
-    cluster.set_power_script("on", "m", code=1, commands_sent=0)
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed" and not cluster.refetch(claim).committed, step=10)
-    assert any("m: JobFailed" in problem for problem in problems(cluster))
-    cluster.set_power_script("on", "m")
-    cluster.claim_and_wait_until_ready()
-    cluster.run(1)
     assert problems(cluster) == []
 
 

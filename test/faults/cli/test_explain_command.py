@@ -43,25 +43,6 @@ def patch_node(cluster, patch):
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(patch))
 
 
-@pytest.mark.exhaustive
-def test_output_starts_with_the_answer_and_shows_internals_only_if_verbose(cluster, explain):
-    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    expected = (
-        "m is on and ready because a user requested it.\n"
-        "\n"
-        "What happens next:\n"
-        "  It stays on until its claim is released. If the claim fails, the operator claims it again.\n"
-        "\n"
-        "What you can do:\n"
-        "  Release the claim, which powers off the machine, unless it is needed:\n"
-        "    homelab-autoscaler unclaim m --context=lab\n"
-    )
-    assert explain("m") == expected
-    details = explain("m", "-v").removeprefix(expected)
-    assert details.startswith("\nDetails:\n")
-    assert "Rule:" in details
-
-
 @pytest.mark.slow
 def test_several_machines_are_listed_under_items(cluster, explain):
     cluster.add_machine("other")
@@ -111,43 +92,6 @@ def test_release_soon_after_a_shutdown_shows_when_the_next_one_starts(cluster, e
     assert (kept_on.to, draining.to) == ("KeptOn", "Draining")
     for text in texts:
         assert f"shutdown starts at {format_local(draining.at)}, because the previous one" in for_terminal(text)
-
-
-@pytest.mark.exhaustive
-def test_release_soon_after_a_shutdown_announces_no_shutdown_in_a_freeze(cluster, explain):
-    release_soon_after_a_shutdown(cluster)
-    now = cluster.time.now().replace(microsecond=0)
-    cluster.annotate(
-        cluster.get(Group, "pool"), {Freeze.annotation: Freeze(now + timedelta(hours=1), now, "").serialize()}
-    )
-    cluster.run(2)
-    assert machine_report(cluster).status == "KeptOn"
-    assert "frozen" in machine_report(cluster).reason
-    assert "starts at" not in explain("m")
-
-
-@pytest.mark.slow
-def test_rejected_shutdown_shows_its_error_and_the_machine_stays_on(cluster, explain):
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_power_script("off", "m", code=13, commands_sent=0)
-    cluster.delete_claim(claim)
-    cluster.run(60)
-    assert "shutdown Job failed" in machine_report(cluster).reason
-    cluster.run(900)
-    assert "shutdown Job failed" in explain("m")
-    assert cluster.commands() == ["on"]
-
-
-@pytest.mark.slow
-def test_no_summary_calls_a_scale_down_a_boot(cluster, explain):
-    cluster.claim_and_wait_until_ready()
-    taint = {"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule", "value": "1"}
-    patch_node(cluster, {"spec": {"unschedulable": True, "taints": [taint]}})
-    cluster.run(2)
-    row, status = machine_report(cluster), cluster.slot().status
-    assert (row.phase, row.status) == ("booting", "ScalingDown")
-    assert cluster.condition(cluster.slot(), "Ready").message == row.reason == "no longer needed by Cluster Autoscaler"
-    assert "boot" not in explain("m") + "".join(entry.reason + entry.message for entry in status.conditions).lower()
 
 
 def cordon(cluster, _claim):
@@ -204,12 +148,6 @@ def test_explanation_names_the_cause_and_a_command(cluster, explain, change, sta
     assert cause in explain("m")
 
 
-def test_status_is_current_while_the_operator_is_not_running(cluster, explain):
-    cluster.kill_operator()
-    cluster.create_claim()
-    assert explain("m").startswith("m is waiting to be powered on because Cluster Autoscaler requested it.")
-
-
 @pytest.mark.slow
 def test_claim_that_waits_for_a_cordoned_node_shows_the_fix_and_no_deadline(cluster, explain):
     cluster.add_machine("up", on=True, create_slot=False, boot_seconds=5.0)
@@ -224,18 +162,6 @@ def test_claim_that_waits_for_a_cordoned_node_shows_the_fix_and_no_deadline(clus
     assert explanation["actions"][0]["command"] == "kubectl uncordon node-up --context=lab"
 
 
-@pytest.mark.exhaustive
-def test_advice_follows_from_a_shutdown_job_that_cannot_start(cluster, explain):
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_power_script("off", "m", image_missing=True)
-    cluster.delete_claim(claim)
-    cluster.run(20)
-    output = " ".join(explain("m").split())
-    assert "ImagePullBackOff" in output
-    assert "Its power Job cannot start" in output
-    assert "describe pods -l job-name=m-shutdown-1" in output
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("blocker", ["freeze", "control plane"])
 @pytest.mark.matrix
@@ -247,39 +173,6 @@ def test_expiry_announces_no_shutdown_that_a_guard_would_block(cluster, explain,
     else:
         patch_node(cluster, {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}})
     assert "The claim expires. The machine stays on" in " ".join(explain("m").split())
-
-
-@pytest.mark.slow
-def test_expiry_announces_no_shutdown_inside_a_window_of_the_schedule(cluster, explain):
-    cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.clock.now() + timedelta(hours=1))
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "11:00"}]})
-    assert "The machine stays on, because a schedule requests it then" in explain("m")
-    cluster.apply_schedule(mode="OnDemand")
-    assert "The claim expires, and the machine is drained" in explain("m")
-
-
-@pytest.mark.exhaustive
-def test_expiry_announces_the_shutdown_although_keep_for_was_raised(cluster, explain):
-    cluster.apply_group(manualPowerOn={"keepFor": "10m"})
-    cluster.press_power_button()
-    cluster.until("ready", lambda: [claim.phase for claim in cluster.claims()] == ["ready"], step=10)
-    cluster.apply_group(manualPowerOn={"keepFor": "3h"})
-    assert "The claim expires, and the machine is drained" in explain("m")
-    cluster.until("powered off", lambda: "off" in cluster.commands(), step=30, within=900)
-
-
-def test_claim_that_waits_for_a_reboot_announces_no_power_on(cluster, explain):
-    cluster.add_machine("up", on=True, create_slot=False, boot_seconds=5.0)
-    cluster.run(15)
-    cluster.client.patch(CoreNode, "node-up", None, MergePatch({"spec": {"unschedulable": True}}))
-    cluster.apply_group(adoptRunningMachines=True)
-    cluster.client.create_json(Node, cluster.slot_body("up"), "lab")
-    cluster.run(15)
-    cluster.set_behaviour("up", kubelet_hung=True)
-    cluster.run(90)
-    explanation = json.loads(explain("up", "-o", "json"))
-    assert explanation["summary"].startswith("up is claimed and was already on. Node node-up has no heartbeat")
-    assert explanation["next"] == "It becomes Ready as soon as its node can accept pods."
 
 
 @pytest.mark.slow

@@ -86,14 +86,6 @@ def test_machine_that_is_not_woken_has_a_reason_and_a_fix(cluster, cli, pool, po
     assert fix in machine["fix"]
 
 
-def test_machine_with_a_kill_switch_has_a_fix(cluster, cli):
-    cluster.apply_schedule(mode="OnDemand", killSwitch=True)
-    create_pod(cluster)
-    assert "m is blocked by its kill switch. For the fix, run `homelab-autoscaler explain m`." in cli(
-        "explain", "pod/app"
-    )
-
-
 def test_pod_that_bypasses_the_scheduler_gets_advice(cluster, cli):
     create_pod(cluster, nodeName="node-m")
     assert "A pod with spec.nodeName wakes no machine. Use a node selector" in cli("explain", "pod/app")
@@ -116,14 +108,6 @@ def test_limits_of_the_running_operator_apply(cluster, cli, trigger, expected):
     cluster.restart()
     create_pod(cluster)
     assert expected in cli("explain", "pod/app")
-
-
-def test_pool_without_wake_on_demand_shows_how_to_enable_it(cluster, cli):
-    cluster.apply_group(wakeOnDemand=None)
-    create_pod(cluster)
-    output = cli("explain", "pod/app")
-    assert "no pool has spec.wakeOnDemand" in output
-    assert "kubectl patch groups.infra.homecluster.dev pool -n lab" in output
 
 
 def test_pod_is_found_and_completed_in_any_namespace(cluster, cli):

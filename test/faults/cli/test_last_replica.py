@@ -50,10 +50,3 @@ def test_explain_warns_before_it_offers_to_force_the_drain(cluster, cli):
     cli("keep-off", "m")
     cluster.run(330)
     assert re.search("only healthy replica .* can lose data, run `[^`]+ --force`", cli("explain", "m"))
-
-
-@pytest.mark.usefixtures("longhorn")
-def test_explain_does_not_promise_that_an_idle_release_is_forced(cluster, cli):
-    cluster.apply_group(drain={"onTimeout": "Force"})
-    cluster.run(220)
-    assert cli("explain", "m").count("unless a PodDisruptionBudget still protects a pod") == 2

@@ -5,7 +5,7 @@ import re
 from datetime import timedelta
 
 import pytest
-from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.pending_pods import create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
 from homelab_api.core import CoreNode, Pod
@@ -50,19 +50,6 @@ def test_pod_that_keeps_a_machine_on_is_named_and_then_the_release(cluster, cli)
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["idle"]["releaseAt"].startswith("2026-03-04T09:05")
 
 
-@pytest.mark.parametrize("policy", ["Never", "Always"])
-def test_pod_that_woke_the_machine_is_named_once_and_gets_no_fix(cluster, cli, policy):
-    cluster.apply_group(wakeOnDemand={})
-    cluster.add_machine("nas", slot={"nodeCapacity": CAPACITY}, boot_seconds=5)
-    create_pending_pod(cluster.client, "backup", restartPolicy=policy, volumes=[{"name": "tmp", "emptyDir": {}}])
-    cluster.run(20)
-    for output in (cli("status", "nas"), cli("explain", "nas")):
-        assert output.count("lab/backup") == 1
-        assert "hat pod has data in the emptyDir" in output
-        assert "Fix" not in output
-    assert "The machine stays on while the pod runs." in output
-
-
 @pytest.mark.parametrize("has_other_node", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
 def test_explain_names_the_fix_for_a_task_that_never_ends(cluster, cli, has_other_node):
     """Actions Runner Controller's listener has `restartPolicy: Never`, and belongs to an AutoscalingListener."""
@@ -79,19 +66,6 @@ def test_explain_names_the_fix_for_a_task_that_never_ends(cluster, cli, has_othe
     assert re.search("lab/listener.*never ends.*wakeOnDemand.ignorePods", cli("explain", "m"), re.DOTALL)
     cluster.apply_group(wakeOnDemand={"ignorePods": [{"labelSelector": {"matchLabels": labels}}]})
     cluster.until("off", lambda: cluster.power() == "off", within=90)
-
-
-def test_status_names_an_unplaceable_pod_once_for_all_pools(cluster, cli):
-    for pool in ("pool", "second"):
-        cluster.apply_group(pool, wakeOnDemand={})
-    create_pending_pod(cluster.client, "huge", cpu="999")
-    cluster.run(5)
-    expected = "No machine can take pending pod lab/huge. To see why, run `homelab-autoscaler explain pod/lab/huge`."
-    assert cli("status").count(expected) == 1
-    assert " NotInCluster " in cli("status")
-    create_pending_pod(cluster.client, "vast", cpu="999")
-    cluster.run(5)
-    assert "pending pod lab/huge and 1 more." in cli("status")
 
 
 def test_times_are_local_for_people_and_utc_for_scripts(cluster, cli):

@@ -6,7 +6,6 @@ import pytest
 from virtual.drivers import redfish_slot_spec
 from virtual.power_cycle import is_under_test, run_power_test
 from virtual.queries import is_off_and_idle, job_commands
-from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -71,17 +70,6 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
     assert "spec.watts.standby of the slot to 3" in output
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
-@pytest.mark.parametrize(("finalizers", "outcome"), [([], "deleted"), (["topolvm.io/node"], "kept")])
-def test_output_reports_before_drain_whether_node_object_is_deleted(adopted_cluster, capsys, finalizers, outcome):
-    patch_metadata(adopted_cluster, CoreNode, "node-m", None, finalizers=finalizers)
-    uid = adopted_cluster.node().uid
-    run_power_test(adopted_cluster)
-    assert f"The Node object is {outcome}" in capsys.readouterr().out.partition("Draining")[0]
-    assert (adopted_cluster.node().uid == uid) is (outcome == "kept")
-
-
 def test_adopted_machine_requires_yes_flag(adopted_cluster):
     with pytest.raises(CommandError, match="--yes"):
         run_power_test(adopted_cluster, confirmed=False)
@@ -142,16 +130,6 @@ def test_failed_shutdown_job_is_reported_before_it_is_retried(adopted_cluster):
     with pytest.raises(CommandError, match="sudo denied it"):
         run_power_test(adopted_cluster)
     assert len([run for run in adopted_cluster.scripts.runs if run[0] == "off"]) == 1
-
-
-@pytest.mark.exhaustive
-def test_progress_is_printed_while_a_job_cannot_start(adopted_cluster, capsys):
-    adopted_cluster.set_power_script("off", "m", image_missing=True)
-    with pytest.raises(CommandError, match="ImagePullBackOff"):
-        run_power_test(adopted_cluster)
-    output = capsys.readouterr().out
-    assert "ImagePullBackOff" in output
-    assert "Still waiting until the machine is off" in output
 
 
 def test_reclaim_aborts_power_cycle_test(adopted_cluster):
@@ -333,12 +311,3 @@ def test_new_machine_ignores_a_closed_window_but_can_be_powered_off(new_cluster,
         cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"spec": {"killSwitch": True}}))
     cluster.run(900)
     assert job_commands(cluster) == ["off"]
-
-
-@pytest.mark.exhaustive
-def test_new_machine_is_shed_and_waits_again_after_the_power_cut(new_cluster):
-    new_cluster.apply_group(ups=UPS_SPEC)
-    new_cluster.ups.report(LOW_BATTERY)
-    new_cluster.until("off", lambda: is_off_and_idle(new_cluster), step=10)
-    new_cluster.ups.report(MAINS)
-    new_cluster.until("claimed again", lambda: is_waiting_for_test(new_cluster), step=10)

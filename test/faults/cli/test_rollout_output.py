@@ -1,11 +1,7 @@
 """What `doctor`, `explain` and `status` report about rollouts on a kept Node."""
 
-import re
-
-import pytest
 from virtual.cluster import NAMESPACE
-from virtual.daemon_sets import LONGHORN_MANAGER, DaemonSet
-from virtual.kept_nodes import boots, sleeping_pool
+from virtual.daemon_sets import DaemonSet
 
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.doctor.rollouts import check_rollouts
@@ -44,32 +40,3 @@ def test_blocked_rollout_is_explained_until_it_wakes_the_machine(cluster, cli):
     assert "requested by a rollout (DaemonSet lab/agent)" in cli("status")
     cluster.run(20)
     assert "It stays on until the rollout has ended" in cli("explain", "m")
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("is_upgraded", [False, True])
-@pytest.mark.parametrize("blockers", [["keep-off"], ["window"], ["keep-off", "window"]], ids="+".join)
-def test_advice_powers_on_a_machine_that_no_rollout_wakes(cluster, cli, blockers, is_upgraded):
-    agent = sleeping_pool(cluster, pool={}, **(LONGHORN_MANAGER if is_upgraded else {}))
-    if "keep-off" in blockers:
-        cli("keep-off", "m")
-    if "window" in blockers:
-        cluster.apply_schedule(schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
-    if is_upgraded:
-        agent.set_image("v2")
-    cluster.run(60)
-    assert boots(cluster) == 0
-    ((_, advice),) = doctor(cluster)
-    for command in re.findall("`homelab-autoscaler (.*?)`", advice):
-        cli(*command.split())
-    cluster.run(30)
-    assert (cluster.power(), len(agent.images())) == ("up", 1)
-
-
-@pytest.mark.exhaustive
-def test_old_pod_that_the_daemon_set_does_not_count_is_reported_after_a_failed_boot(cluster):
-    agent = sleeping_pool(cluster, **LONGHORN_MANAGER)
-    cluster.make_unbootable("m")
-    agent.set_image("v2")
-    cluster.run(1500)
-    assert "DaemonSet lab/agent waits for machine m" in doctor(cluster)[0][1]

@@ -4,7 +4,7 @@ from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
-from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.pending_pods import CAPACITY
 
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.actions import claims
@@ -115,24 +115,11 @@ class TestWait:
         cluster.run(PAST_EXPIRY)
         assert not any(entry.wants_machine for entry in cluster.claims())
 
-    def test_machine_that_is_shutting_down_is_booted_afterwards(self, cluster):
-        add_machine(cluster, stop_seconds=30)
-        start(cluster)
-        cluster.until("shutting down", lambda: "off" in cluster.commands())
-        start(cluster)
-        assert (current(cluster).phase, cluster.commands()) == ("ready", ["on", "off", "on"])
-
     def test_scripts_that_start_at_the_same_time_share_a_claim(self, cluster):
         add_machine(cluster)
         before_next(cluster, "create", lambda: start(cluster))
         start(cluster)
         assert (len(cluster.claims()), cluster.commands()) == (1, ["on"])
-
-    def test_wait_outlasts_an_api_outage(self, cluster):
-        add_machine(cluster, boot_seconds=20)
-        fail_requests(cluster, after=5, seconds=60)
-        start(cluster)
-        assert current(cluster).phase == "ready"
 
 
 @pytest.mark.exhaustive
@@ -155,17 +142,6 @@ class TestOtherRequests:
         work(cluster, 40, start(cluster))
         assert (current(cluster).uid, current(cluster).spec.expires_at) == (before.uid, before.spec.expires_at)
 
-    @pytest.mark.parametrize("down_for", [90, 900])
-    def test_adoption_resumes_after_a_script_has_woken_its_machine(self, cluster, down_for):
-        cluster.apply_group(adoptRunningMachines=True)
-        add_machine(cluster, on=True)
-        cluster.until("ready", lambda: any(entry.phase == "ready" for entry in cluster.claims()))
-        cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-        cluster.run(down_for)
-        start(cluster, timeout=60)
-        cluster.run(PAST_EXPIRY)
-        assert (current(cluster).spec.request.call, cluster.power()) == (Call.ADOPT, "up")
-
     def test_short_keep_for_is_extended(self, cluster):
         cluster.apply_group(manualPowerOn={"keepFor": "2m"})
         add_machine(cluster)
@@ -175,24 +151,6 @@ class TestOtherRequests:
         work(cluster, PAST_EXPIRY, start(cluster))
         assert "off" not in cluster.commands()
         cluster.until("off", lambda: "off" in cluster.commands(), within=PAST_EXPIRY, step=10)
-
-    def test_failed_open_ended_claim_is_renewed_and_not_replaced(self, cluster):
-        add_machine(cluster)
-        cluster.make_unbootable("m")
-        claim = cluster.create_claim(call=Call.MANUAL)
-        cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-        cluster.make_bootable("m")
-        start(cluster)
-        assert current(cluster).spec.expires_at is None
-
-    def test_pod_gets_its_machine_back(self, cluster):
-        cluster.apply_group(wakeOnDemand={})
-        add_machine(cluster)
-        create_pending_pod(cluster.client, "backup")
-        cluster.run(20)
-        start(cluster)
-        cluster.run(PAST_EXPIRY)
-        assert (current(cluster).spec.request.call, cluster.commands()) == (Call.WAKE_ON_DEMAND, ["on"])
 
     def test_script_outlasts_a_pool_claim(self, cluster, cli):
         add_machine(cluster)

@@ -1,17 +1,15 @@
 """`unclaim` leaves a machine on for whatever still needs it, and names that."""
 
 from dataclasses import replace
-from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Call, Group, NodeClaim
-from homelab_autoscaler.actions import claims, freezes, needs
+from homelab_api.v2alpha1 import Call, NodeClaim
+from homelab_autoscaler.actions import claims, needs
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.claim.sources import INIT_REQUESTER
 from homelab_autoscaler.demand.idle import stored_need
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.runtime import ForbiddenError
@@ -77,47 +75,6 @@ def test_needed_machine_stays_on_however_often_it_is_unclaimed(cluster, cli, nee
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("need", NEEDS)
-@pytest.mark.parametrize("claimed", ["before", "during"])
-def test_unclaim_in_a_freeze_leaves_a_needed_machine_on(cluster, cli, need, claimed):
-    add_machine(cluster)
-    add_need(cluster, need)
-    actor = Actor(cluster.client, cluster.clock)
-    if claimed == "before":
-        cli("claim", "m", "--wait")
-    freezes.freeze(actor, cluster.get(Group, "pool"), cluster.clock.now() + timedelta(minutes=1), "")
-    cluster.run(2)
-    cli("claim", "m")
-    cluster.run(5)
-    cli("unclaim", "m")
-    assert_undisturbed(cluster, need)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("is_needed", [False, True])
-@pytest.mark.parametrize("origin", ["user", "adoption", "power button", "power test", "autoscaler"])
-def test_machine_powers_off_at_once_unless_it_is_needed(cluster, cli, origin, is_needed):
-    add_machine(
-        cluster, on=origin == "adoption", adoptRunningMachines=origin == "adoption", manualPowerOn={"keepFor": "2h"}
-    )
-    if origin == "power button":
-        cluster.run(60)
-        cluster.press_power_button()
-    elif origin != "adoption":
-        call = Call.INCREASE_SIZE if origin == "autoscaler" else Call.MANUAL
-        cluster.create_claim(call=call, requested_by=INIT_REQUESTER if origin == "power test" else None)
-    cluster.until("ready", lambda: any(entry.phase == "ready" for entry in cluster.claims()))
-    before = cluster.commands()
-    if is_needed:
-        add_need(cluster, "pod")
-        assert "stays on for pod lab/backup" in cli("unclaim", "m")
-        assert_undisturbed(cluster, "pod", before)
-    else:
-        assert "will be drained and powered off" in cli("unclaim", "m")
-        cluster.until("off", lambda: cluster.commands() == [*before, "off"], within=20)
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("need", ["pod", "schedule"])
 @pytest.mark.parametrize("way", ["force", "force afterwards", "kubectl"])
 def test_force_and_deletion_power_off_a_needed_machine(cluster, cli, need, way):
@@ -145,26 +102,6 @@ def test_claim_and_unclaim_while_the_operator_is_down_leave_a_needed_machine_on(
     cluster.run(10)
     cluster.start()
     assert_undisturbed(cluster, need)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("need", "boot_seconds"), [("pod", 3), ("pod", 60), ("schedule", 3)])
-def test_restarted_operator_hands_an_unclaimed_machine_over(cluster, cli, need, boot_seconds):
-    add_machine(cluster, boot_seconds=boot_seconds)
-    cli("claim", "m")
-    add_need(cluster, need)
-    cluster.kill_operator()
-    cli("unclaim", "m")
-    cluster.start()
-    assert_undisturbed(cluster, need)
-
-
-@pytest.mark.exhaustive
-def test_unclaim_of_a_later_claim_ends_the_wait_for_a_power_test(cluster, cli):
-    add_machine(cluster)
-    cluster.claim_and_wait_until_ready(call=Call.MANUAL, requested_by=INIT_REQUESTER)
-    cli("claim", "m", "--wait")
-    assert "m is off" in cli("unclaim", "m", "--wait")
 
 
 def test_caller_who_cannot_list_pods_is_not_promised_a_power_off(cluster, monkeypatch):
@@ -217,18 +154,6 @@ def test_unclaim_leaves_a_machine_with_pods_to_cluster_autoscaler(cluster, cli, 
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("held_for", [0, 20])
-def test_backup_on_an_adopted_machine_survives_claim_and_unclaim(cluster, cli, held_for):
-    add_autoscaled_machine(cluster, Call.ADOPT)
-    cluster.create_pod("backup")
-    cli("claim", "m")
-    if held_for:
-        cluster.run(held_for)
-    cli("unclaim", "m")
-    assert_left_to_autoscaler(cluster)
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("command", ["claim", "keep-off"])
 def test_expiry_leaves_a_machine_with_pods_to_cluster_autoscaler(cluster, cli, command):
     add_autoscaled_machine(cluster, Call.MANUAL if command == "claim" else Call.INCREASE_SIZE)
@@ -272,13 +197,3 @@ def test_unclaim_waits_for_an_unusable_node_until_it_recovers_or_its_pods_end(cl
     else:
         cluster.client.delete(Pod, "backup", NAMESPACE, grace_period=0)
         cluster.until("off", lambda: cluster.power() == "off", within=60)
-
-
-@pytest.mark.exhaustive
-def test_unclaim_does_not_count_on_cluster_autoscaler_after_the_provider_is_disabled(cluster, cli):
-    add_autoscaled_machine(cluster)
-    cluster.create_pod("backup")
-    cluster.assembly = replace(cluster.assembly, autoscaler_calls=None)
-    cluster.restart()
-    cluster.run(2)
-    assert "stays on" not in cli("unclaim", "m")

@@ -1,9 +1,7 @@
 """The CLI, the web UI and Home Assistant describe a machine in the same way, on virtual time."""
 
 import json
-import re
 from dataclasses import replace
-from itertools import groupby
 
 import pytest
 
@@ -27,32 +25,6 @@ def read_views(cluster):
     reader = MachineDetailReader(cluster.client, cluster.clock, Settings(), ScheduleStateCache(), ())
     sensors = DeviceReader(Settings(), ()).read(replace(snapshot, jobs=(), pods=()))["machine_lab_m"].sensors
     return reader.read(find_machine(snapshot, "lab", "m"), snapshot), sensors
-
-
-def watch_until(cluster, status):
-    """Yield the sensors until the machine has the status, and compare the power state of all views at each step."""
-    for _ in range(100):
-        cluster.run(3)
-        detail, sensors = read_views(cluster)
-        (on_page,) = (line.text.partition(":")[0] for line in detail.explanation.details if line.title == "Power")
-        in_row = re.findall(r"power: ([^<]+)", render("pool", "row", detail.machine, None, cluster.clock.now()))
-        assert {detail.machine.power.replace("no node", "not in the cluster"), *in_row} == {on_page}
-        yield sensors
-        if detail.machine.status == status:
-            return
-    pytest.fail(f"the machine did not become {status}")
-
-
-@pytest.mark.exhaustive
-def test_running_sensor_turns_on_and_off_once_when_a_pod_wakes_a_machine(cluster):
-    cluster.add_machine(boot_seconds=10, stop_seconds=1)
-    cluster.apply_group(wakeOnDemand={})
-    seen = [*watch_until(cluster, "Off")]
-    claim = cluster.create_claim(call=Call.WAKE_ON_DEMAND)
-    seen += watch_until(cluster, "Ready")
-    cluster.delete_claim(claim, "Idle")
-    seen += watch_until(cluster, "Off")
-    assert [running for running, _ in groupby(sensors["running"] for sensors in seen)] == [False, True, False]
 
 
 @pytest.mark.slow

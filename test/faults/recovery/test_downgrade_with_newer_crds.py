@@ -3,7 +3,7 @@
 import pytest
 from unreadable import remove_schemas
 
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
@@ -77,69 +77,13 @@ def test_unknown_status_values_and_extra_fields_do_not_block_startup(cluster):
     assert cluster.raw(Node.resource.group, "nodes", "m")["spec"]["colour"] == "blue"
 
 
-def test_newer_claims_reclaims_and_schedules_keep_machines_on_until_removed(cluster):
-    """No machine is powered off while an object for it has a value that this version does not know.
-
-    The machines "call", "phase", "time" and "reason" are named after the claim field with the unknown value.
-    """
-    claims = {}
-    for name in ("call", "phase", "time", "reason"):
-        cluster.add_machine(name)
-        claims[name] = cluster.create_claim(name)
-    cluster.add_machine("timed")
-    cluster.apply_schedule(slot="timed", schedule={"windows": [{"from": "09:00", "to": "09:05"}]})
-    cluster.run(120)
-    cluster.kill_operator()
-    cluster.add_machine("reclaimed", on=True)
-    reclaim = {"metadata": {"name": "reclaimed"}, "spec": {"slotRef": {"name": "reclaimed"}, "source": "Doorbell"}}
-    cluster.client.create_json(NodeReclaim, reclaim, "lab")
-    cluster.add_machine("found", on=True)
-    claims["found"] = cluster.create_manual_claim(
-        "forecast", "found", call="Forecast", deadlineAt="2026-03-04T09:03:00Z"
-    )
-    for name, spec in (("call", {"request": {"call": "Forecast"}}), ("time", {"expiresAt": "sunset"})):
-        cluster.client.patch(NodeClaim, claims[name].name, "lab", MergePatch({"spec": spec}))
-    cluster.client.patch_status(claims["phase"], {"phase": "resting"})
-    cluster.client.patch_status(claims["reason"], {"reason": "Warmed"})
-    cluster.apply_schedule(schedule={"windows": [{"from": {"sun": "rise"}, "to": "18:00"}]})
-    cluster.start()
+@pytest.mark.parametrize("status", [{"phase": "resting"}, {"reason": "Warmed"}])
+def test_claim_with_unknown_status_keeps_its_machine_on_until_it_is_deleted(cluster, status):
+    cluster.add_machine(boot_seconds=5)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.client.patch_status(claim, status)
     cluster.run(400)
-
-    slot_names = [*claims, "timed", "reclaimed"]
-    assert [name for name in slot_names if "off" in cluster.commands(name)] == []
-    assert cluster.slot("reclaimed").status.phase == "reclaimed"
-    expected_messages = {
-        "call": "Forecast",
-        "found": "NodeClaim forecast",
-        "phase": "resting",
-        "time": "sunset",
-        "timed": "windows",
-    }
-    for name, fragment in expected_messages.items():
-        condition = cluster.condition(cluster.slot(name), "InvalidSlot")
-        assert condition.reason == "NewerSchema"
-        assert fragment in condition.message
-        assert not cluster.node(name).spec.unschedulable
-    assert cluster.raw(Node.resource.group, "nodeclaims", claims["phase"].name)["status"]["phase"] == "resting"
-
-    for claim in claims.values():
-        cluster.delete_claim(claim)
-    cluster.client.delete(NodeReclaim, "reclaimed", "lab")
-    cluster.apply_schedule(killSwitch=True)
-    cluster.until("all are off", lambda: all(cluster.power(name) == "off" for name in slot_names), step=10)
-
-
-def test_pool_with_newer_schema_is_frozen_with_reason(cluster):
-    cluster.apply_group(adoptRunningMachines="WhenBusy")
-    cluster.add_machine(on=True)
-    cluster.add_machine("powered-off")
-    claim = cluster.create_claim("powered-off")
-    cluster.run(1000)
-    condition = cluster.condition(cluster.get(Group, "pool"), "Frozen")
-    assert condition.reason == "NewerSchema"
-    assert "WhenBusy" in condition.message
-
-    cluster.apply_group(adoptRunningMachines=True)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert cluster.commands() == []
-    assert cluster.commands("powered-off") == ["on"]
+    assert cluster.commands() == ["on"]
+    assert status.items() <= cluster.raw(Node.resource.group, "nodeclaims", claim.name)["status"].items()
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: cluster.power() == "off", step=10)

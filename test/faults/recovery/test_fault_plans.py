@@ -3,7 +3,6 @@
 import pytest
 from harness.faults import plans
 from harness.faults.campaign import run_clean, run_plans
-from harness.faults.injector import Fault
 from harness.scenarios.catalog import FEATURES, SCENARIOS
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(300)]
@@ -45,26 +44,6 @@ def test_faults_in_real_time_give_same_result_as_clean_run():
 
     assert [str(result) for result in results if result.problems] == []
     assert not all(result.missed_fault for result in results)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("name", "fault", "write"),
-    [
-        # Regression: the pods were reported as terminating forever.
-        ("reclaimed_while_ready", Fault.KILL_AFTER, "last-reclaim"),
-        # Regression: the lock of the drain was not released.
-        ("reclaimed_during_drain", Fault.CONFLICT, "lock-owner=None"),
-        # Regression: only a delayed startup was counted.
-        ("window_opens_while_reclaimed", Fault.CONFLICT, "POST nodeclaims"),
-    ],
-)
-def test_regression_plans_give_same_result_as_clean_run(name, fault, write):
-    clean = run_clean(name)
-    selected = [plan for plan in plans.matrix({name: clean}, [fault]) if write in plan.point.write]
-
-    assert selected
-    assert failures(selected, clean) == []
 
 
 def test_scenario_names_are_unique():

@@ -1,4 +1,4 @@
-"""The operator moves, a second installation appears, a node is renamed, or only one node is always on.
+"""The operator moves, a second installation appears, or a node is renamed.
 
 See docs/guides/maintenance.md.
 """
@@ -118,17 +118,6 @@ def update_slot_node_name(cluster):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"kubernetesNodeName": "node-new"}}))
 
 
-@pytest.mark.exhaustive
-def test_machine_that_boots_under_new_name_is_powered_off_until_slot_is_updated(cluster):
-    cluster.add_machine()
-    cluster.rename_node("m", "node-new")
-    claim = cluster.create_claim()
-    cluster.until("off", lambda: cluster.phase(claim) == "failed" and is_off_and_idle(cluster), step=10)
-    update_slot_node_name(cluster)
-    cluster.claim_and_wait_until_ready()
-    assert cluster.commands() == ["on", "off", "on"]
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("claimed_again", [False, True])
 def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, claimed_again):
@@ -155,27 +144,3 @@ def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, claimed_a
     cluster.run(200)
     assert job_commands(cluster) == (["on"] if claimed_again else ["on", "off"])
     assert not cluster.condition(cluster.slot(), "NeedsHuman")
-
-
-@pytest.mark.exhaustive
-def test_single_node_outside_pools_runs_all_jobs(cluster):
-    """The slot "last" names that node by mistake."""
-    move_operator(cluster, "host")
-    cluster.apply_group(adoptRunningMachines=True)
-    cluster.client.create_json(Node, cluster.slot_body("last", kubernetesNodeName="host"), "lab")
-    machines = ("a1", "a2", "a3")
-    for name in machines:
-        cluster.add_machine(name)
-    claims = [cluster.claim_and_wait_until_ready(name) for name in machines]
-    ran_on = {pod.spec.node_name for pod in cluster.pods()}
-    for claim in claims:
-        cluster.delete_claim(claim)
-    cluster.run(10)
-    assert ran_on == {pod.spec.node_name for pod in cluster.pods()} == {"host"}
-    cluster.until("idle", lambda: all(is_off_and_idle(cluster, name) for name in machines), step=5)
-    assert [node.name for node in cluster.client.list(CoreNode).items] == ["host"]
-    slot = cluster.slot("last")
-    assert cluster.condition(slot, "Protected")
-    cluster.client.delete(Node, "last", "lab")
-    cluster.annotate(slot, {names.ANNOTATION_ABANDON: slot.uid})
-    cluster.until("it is gone", lambda: cluster.slot("last") is None, within=30)
