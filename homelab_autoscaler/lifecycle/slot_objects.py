@@ -133,7 +133,7 @@ class SlotObjects:
         slot, last, record = self.slot, self.slot.status.last_claim, self.power_on_record
         times = [obj.metadata.creation_timestamp for obj in (*self.claims, *self.jobs)]
         times += [entry.last_transition_time for claim in self.claims for entry in claim.status.conditions]
-        times += [last and last.finished_at, record and record.since]
+        times += [last.finished_at if last else None, record.since if record else None]
         latest = max(filter(None, times), default=self.now)
         if not is_far_ahead(latest, self.now):
             return None

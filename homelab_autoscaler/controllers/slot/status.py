@@ -115,7 +115,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         skipped_metadata_condition(snapshot),
         capacity_mismatch_condition(snapshot),
         blocked_condition(snapshot),
-        freeze and new_condition(SlotCondition.NEEDS_HUMAN, True, freeze.cause, freeze.message),
+        new_condition(SlotCondition.NEEDS_HUMAN, True, freeze.cause, freeze.message) if freeze else None,
     )
     for warning in filter(None, warnings):
         publish_if_changed(deps, snapshot, warning, reason=warning.type)
