@@ -69,6 +69,8 @@ def test_machine_in_two_groups_is_rejected():
 
 def test_unknown_value_is_rejected():
     assert "dryRun" in render({"dryRun": True}).stderr
+    # Without server-side apply, Helm only warns about an unknown field of a slot.
+    assert "paused" in render({"groups": {"rack": {"machines": {"a": {"paused": True}}}}}).stderr
 
 
 def test_a_release_adopts_running_machines_and_keeps_them_on_after_uninstall(tmp_path):
