@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.demand.pod_fit.fit import why_full, why_unfit
-from homelab_autoscaler.demand.pod_fit.index import RoomIndex, members
+from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.phase import observed_power
@@ -91,15 +90,14 @@ class FreedRoom:
         nodes = [node for node in all_nodes if node.name in self._leaving]
         before = self._view.rooms_of(nodes, pods)
         after = list(self._view.rooms_of(nodes, (pod for pod in pods if pod.uid not in self.deadlines)).values())
-        index, topology = RoomIndex(after), Topology(all_nodes, pods)
+        topology = Topology(all_nodes, pods)
         unclaimed = {name: list(leaving) for name, leaving in self._leaving.items()}
         placed, gone = [entry.pod for entry in pending], [pod for pod in pods if pod.uid in self.deadlines]
         rules = zip(topology.constrain(placed, ()), topology.constrain(placed, (), gone), strict=True)
         for entry, (rules_before, rules_after) in zip(pending, rules, strict=True):
             why_rejected_before, why_rejected = rules_before.checker(()), rules_after.checker(after)
-            for position in members(index.candidates(entry.needs)):
-                room = after[position]
-                if why_full(entry.needs, room) or why_rejected(room):
+            for position, room in enumerate(after):
+                if why_unfit(entry.needs, room) or why_rejected(room):
                     continue
                 if not (why_unfit(entry.needs, before[room.name]) or why_rejected_before(before[room.name])):
                     # The scheduler rejects the node for a reason that is not modelled, such as a device in use.
@@ -107,7 +105,7 @@ class FreedRoom:
                     if predecessor is None:
                         continue
                     unclaimed[room.name].remove(predecessor)
-                after[position] = room.with_pods([entry.needs], rules_after.bit)
+                after[position] = room.with_pods([entry.needs], rules_after.itself)
                 yield entry.pod, room.name
                 break
 

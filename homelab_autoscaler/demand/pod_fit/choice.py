@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from functools import cache
-from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import abbreviate
 from homelab_autoscaler.demand.pod_fit.devices import with_unknown_machines
-from homelab_autoscaler.demand.pod_fit.fit import why_unfit
-from homelab_autoscaler.demand.pod_fit.index import RoomIndex, group_nodes, members, union
+from homelab_autoscaler.demand.pod_fit.fit import is_selected, why_unfit
 from homelab_autoscaler.demand.pod_fit.packing import Item, Packer
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.topology import Topology
@@ -20,7 +17,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_autoscaler.demand.pod_fit.fit import Room
-    from homelab_autoscaler.demand.pod_fit.index import NodeSet
     from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.demand.pod_fit.packing import MachineOption, Packing
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -75,7 +71,7 @@ def choose_machines(
     topology: Topology | None = None,
     explain: str = "",
 ) -> Choice:
-    """Place pending pods on as few additional machines as possible, and on the cheapest ones.
+    """Place pending pods on few additional machines, and on the cheapest ones.
 
     Args:
         pods: The pending pods, in any order.
@@ -85,8 +81,8 @@ def choose_machines(
         topology: The Nodes that exist and their pods. The default is an empty cluster.
         explain: The key of a pod for which to fill in `Choice.rejected`.
     """
-    fleet, topology = _Fleet(machines, other_nodes), topology or Topology((), ())
-    choice, rooms = _choose(pods, fleet, limits, topology, explain), [machine.room for machine in machines]
+    topology, rooms = topology or Topology((), ()), [machine.room for machine in machines]
+    choice = _choose(pods, machines, limits, other_nodes, topology=topology, explain=explain)
     # A machine whose DRA drivers are unknown is only for the pods that the other machines cannot take.
     relaxed = [
         replace(entry, needs=with_unknown_machines(entry.needs, rooms)) if entry.pod.key in choice.unplaced else entry
@@ -94,141 +90,122 @@ def choose_machines(
     ]
     if relaxed == list(pods):
         return choice
-    second = _choose(relaxed, fleet, limits, topology, explain)
+    second = _choose(relaxed, machines, limits, other_nodes, topology=topology, explain=explain)
     return replace(second, pinned=choice.pinned | second.pinned)
 
 
 def _choose(
-    pods: Sequence[PendingPod], fleet: _Fleet, limits: Mapping[str, int], topology: Topology, explain: str
+    pods: Sequence[PendingPod],
+    machines: Sequence[MachineOption],
+    limits: Mapping[str, int],
+    other_nodes: Sequence[Room],
+    *,
+    topology: Topology,
+    explain: str,
 ) -> Choice:
+    largest = {name: max([1, *(m.room.free.get(name, 0) for m in machines)]) for name in ("cpu", "memory")}
+
+    def size_of(amounts: Iterable[tuple[str, int]]) -> float:
+        """Return CPU and memory as fractions of the largest machine, added together."""
+        return sum(amount / largest[name] for name, amount in amounts if name in largest)
+
+    by_size = sorted(machines, key=lambda machine: (-size_of(machine.room.free.items()), machine.cost, machine.name))
     choice, items = Choice(), {}
-    usable = [machine.room for machine in fleet.machines if not machine.obstacle]
-    constraints = topology.constrain([entry.pod for entry in pods], usable)
+    constraints = topology.constrain([entry.pod for entry in pods], [m.room for m in machines if not m.obstacle])
     for entry, constraint in zip(pods, constraints, strict=True):
-        items[entry.pod.key] = Item(entry.needs, fleet.candidates(entry), constraint)
-        if machine := fleet.tied_machine(entry):
-            choice.pinned[entry.pod.key] = machine.name
+        if tied := _tied_machine(entry, machines, other_nodes):
+            choice.pinned[entry.pod.key] = tied.name
+        candidates = [machine for machine in by_size if not _why_no_candidate(entry, machine)]
+        items[entry.pod.key] = Item(entry.needs, candidates, constraint, is_pinned=tied is not None)
 
     def urgency(entry: PendingPod) -> tuple[object, ...]:
         """Pods with few candidates, constrained pods and large pods come early, because they are hard to place."""
-        key, size = entry.pod.key, fleet.size_of(entry.needs.requests)
-        freedom = items[key].candidates.bit_count(), not items[key].topology.is_constrained
-        return key not in choice.pinned, -entry.pod.state.priority, freedom, -size, key
+        item = items[entry.pod.key]
+        freedom = len(item.candidates), not item.topology.is_constrained
+        return not item.is_pinned, -entry.pod.state.priority, freedom, -size_of(item.needs.requests), entry.pod.key
 
     ordered = sorted(pods, key=urgency)
-    queue, pinned_count = [items[entry.pod.key] for entry in ordered], len(choice.pinned)
-    packing = Packer(fleet.machines, fleet.cost_ranks, fleet.index, limits).pack(
-        queue[:pinned_count], queue[pinned_count:]
-    )
-    for entry, item in zip(ordered, queue, strict=True):
-        if entry.pod.key == explain:
-            others = ((i, other) for i, other in enumerate(fleet.machines) if i != packing.machine_of.get(item))
-            choice.rejected = {other.name: fleet.why_not(entry, item, i, packing) for i, other in others}
-        if item not in packing.machine_of:
-            choice.unplaced[entry.pod.key] = fleet.why_unplaced(entry, item, packing)
-            choice.blockers[entry.pod.key] = fleet.describe_blockers(entry)
+    packing = Packer([items[entry.pod.key] for entry in ordered], machines, limits).pack()
+    for entry in ordered:
+        key, item = entry.pod.key, items[entry.pod.key]
+        machine = packing.machine_of.get(item)
+        if key == explain:
+            choice.rejected = {m.name: _why_not(entry, item, m, packing) for m in by_size if m is not machine}
+        if machine is None:
+            allowed = [other for other in by_size if _is_allowed(entry.pod, other)]
+            blocked = (f"{m.name} {m.obstacle.message}" for m in allowed if m.obstacle and _is_blocked(entry, m))
+            choice.blockers[key] = "; ".join(list(blocked)[:_MAX_LISTED_MACHINES])
+            choice.unplaced[key] = entry.needs.problem or _why_unplaced(entry, item, allowed, packing)
             choice.depends_on_other_pods |= bool(item.candidates) and item.topology.is_constrained
             continue
-        machine = fleet.machines[packing.machine_of[item]]
-        choice.placed[entry.pod.key] = machine.name
+        choice.placed[key] = machine.name
         if not machine.is_requested:
             choice.wake.setdefault(machine.name, []).append(entry.pod)
     return choice
 
 
-class _Fleet:
-    """Determines which machines a pod may use. The machines come first in the index, and then the other nodes."""
-
-    def __init__(self, machines: Sequence[MachineOption], other_nodes: Sequence[Room]) -> None:
-        self._largest = {name: max([1, *(m.room.free.get(name, 0) for m in machines)]) for name in ("cpu", "memory")}
-        by_cost = sorted(machines, key=lambda machine: machine.cost)
-        keys = [(-self.size_of(machine.room.free.items()), machine.cost, machine.name) for machine in by_cost]
-        self.cost_ranks = sorted(range(len(by_cost)), key=keys.__getitem__)
-        self.machines = machines = [by_cost[rank] for rank in self.cost_ranks]
-        rooms = [machine.room for machine in machines]
-        node_names = {room.name for room in rooms}
-        self.index = RoomIndex([*rooms, *(room for room in other_nodes if room.name not in node_names)])
-        self._all = (1 << len(machines)) - 1
-        self._usable = union(1 << position for position, machine in enumerate(machines) if not machine.obstacle)
-        self._blocked = union(1 << i for i, m in enumerate(machines) if m.obstacle and m.obstacle.is_blocker)
-        self._slots = _by_name(machine.name for machine in machines)
-        self._pools = _by_name(machine.pool for machine in machines)
-        self._fitting = cache(self.index.candidates)
-
-    def candidates(self, entry: PendingPod) -> NodeSet:
-        """Return the machines that the pod may use if they are not full."""
-        excluded = union(self._slots.get(name, 0) for name in entry.excluded)
-        return self._fitting(entry.needs) & self._annotated(entry.pod) & self._usable & ~excluded
-
-    def size_of(self, amounts: Iterable[tuple[str, int]]) -> float:
-        """Return CPU and memory as fractions of the largest machine, added together."""
-        return sum(amount / self._largest[name] for name, amount in amounts if name in self._largest)
-
-    def tied_machine(self, entry: PendingPod) -> MachineOption | None:
-        """Return the only node that the pod's selectors, volumes, devices and annotation allow, if it is a machine."""
-        devices = [(name, 1) for name, _ in entry.needs.requests if "/" in name]
-        nodes = self.index.selected(entry.needs.rules) & self.index.with_free(devices)
-        if names.ANNOTATION_WAKE_SLOT in entry.pod.metadata.annotations:
-            nodes &= self._annotated(entry.pod)
-        elif not (entry.needs.rules or devices):
-            return None
-        return self.machines[nodes.bit_length() - 1] if nodes.bit_count() == 1 and nodes & self._all else None
-
-    def why_unplaced(self, entry: PendingPod, item: Item, packing: Packing) -> str:
-        """Return the reasons of the few machines that come closest to taking the pod."""
-        if entry.needs.problem:
-            return entry.needs.problem
-        allowed = self._annotated(entry.pod)
-        if not allowed:
-            keys = (names.ANNOTATION_WAKE_SLOT, names.ANNOTATION_WAKE_POOL)
-            annotations = entry.pod.metadata.annotations
-            requested = " and ".join(f'{key}="{abbreviate(annotations[key])}"' for key in keys if key in annotations)
-            return f"no machine with wake on demand matches {requested}" if requested else "the pools have no machines"
-        fitting, selected = self._fitting(entry.needs) & allowed, self.index.selected(entry.needs.rules) & allowed
-        blocked = fitting & self._blocked
-        groups = (
-            blocked,
-            item.candidates,
-            fitting & ~item.candidates & ~blocked,
-            selected & ~fitting,
-            allowed & ~selected,
-        )
-        positions = list(islice(chain.from_iterable(map(members, groups)), _MAX_LISTED_MACHINES))
-        reasons = [f"{self.machines[i].name} {self.why_not(entry, item, i, packing).message}" for i in positions]
-        unlisted = allowed.bit_count() - len(positions)
-        return "; ".join([*reasons, *([f"{unlisted} more cannot take the pod either"] if unlisted else [])])
-
-    def describe_blockers(self, entry: PendingPod) -> str:
-        """Return what blocks the first machines that could otherwise take the pod, or ""."""
-        blocked = members(self._fitting(entry.needs) & self._annotated(entry.pod) & self._blocked)
-        machines = (self.machines[i] for i in islice(blocked, _MAX_LISTED_MACHINES))
-        return "; ".join(f"{machine.name} {machine.obstacle.message}" for machine in machines if machine.obstacle)
-
-    def why_not(self, entry: PendingPod, item: Item, position: int, packing: Packing) -> Rejection:
-        """Return why the pod is not placed on a machine."""
-        machine = self.machines[position]
-        if not self._annotated(entry.pod) >> position & 1:
-            return Rejection(RejectionCause.ANNOTATION, "is excluded by the pod's annotation")
-        rejection = why_unfit(entry.needs, machine.room) or machine.obstacle or entry.excluded.get(machine.name)
-        if rejection := rejection or item.topology.checker(packing.rooms.values())(machine.room):
-            return rejection
-        if item in packing.machine_of:
-            return Rejection(RejectionCause.OTHER_PLACEMENT, "is not needed, because another machine takes the pod")
-        if position in packing.rooms:
-            return Rejection(RejectionCause.OTHER_PLACEMENT, "is needed for other pending pods")
-        if machine.pinned_only and self.tied_machine(entry) is None:
-            return Rejection(RejectionCause.PINNED_ONLY, "wakes only for pods that are tied to it")
-        return Rejection(RejectionCause.MAX_SIZE, f'is in pool "{machine.pool}", which has reached its maxSize')
-
-    def _annotated(self, pod: PodSummary) -> NodeSet:
-        """Return the machines that the pod's annotations allow."""
-        nodes, annotations = self._all, pod.metadata.annotations
-        for key, groups in ((names.ANNOTATION_WAKE_SLOT, self._slots), (names.ANNOTATION_WAKE_POOL, self._pools)):
-            if key in annotations:
-                nodes &= groups.get(annotations[key], 0)
-        return nodes
+def _is_allowed(pod: PodSummary, machine: MachineOption) -> bool:
+    """Return whether the pod's annotations allow the machine. They may leave out the namespace of a name."""
+    return all(
+        pod.metadata.annotations.get(key) in {None, name, name.rpartition("/")[2]}
+        for key, name in ((names.ANNOTATION_WAKE_SLOT, machine.name), (names.ANNOTATION_WAKE_POOL, machine.pool))
+    )
 
 
-def _by_name(all_names: Iterable[str]) -> Mapping[str, NodeSet]:
-    """Return the machines for each name. `namespace/name` is also listed as `name`."""
-    return group_nodes((i, key) for i, name in enumerate(all_names) for key in (name, name.rpartition("/")[2]))
+def _is_blocked(entry: PendingPod, machine: MachineOption) -> bool:
+    """Return whether the pod fits on the machine, but something outranks all wakes of it."""
+    return machine.obstacle is not None and machine.obstacle.is_blocker and not why_unfit(entry.needs, machine.room)
+
+
+def _tied_machine(
+    entry: PendingPod, machines: Sequence[MachineOption], other_nodes: Sequence[Room]
+) -> MachineOption | None:
+    """Return the only node that the pod's selectors, volumes, devices and annotation allow, if it is a machine."""
+    devices = [name for name, _ in entry.needs.requests if "/" in name]
+
+    def is_suitable(room: Room) -> bool:
+        return is_selected(entry.needs.rules, room) and all(room.free.get(name, 0) > 0 for name in devices)
+
+    suitable = [machine for machine in machines if is_suitable(machine.room)]
+    if names.ANNOTATION_WAKE_SLOT in entry.pod.metadata.annotations:
+        suitable = [machine for machine in suitable if _is_allowed(entry.pod, machine)]
+    elif not (entry.needs.rules or devices) or any(map(is_suitable, other_nodes)):
+        return None
+    return suitable[0] if len(suitable) == 1 else None
+
+
+def _why_no_candidate(entry: PendingPod, machine: MachineOption) -> Rejection | None:
+    """Return why the pod cannot use the machine, wherever the other pods are placed, or None."""
+    if not _is_allowed(entry.pod, machine):
+        return Rejection(RejectionCause.ANNOTATION, "is excluded by the pod's annotation")
+    return why_unfit(entry.needs, machine.room) or machine.obstacle or entry.excluded.get(machine.name)
+
+
+def _why_not(entry: PendingPod, item: Item, machine: MachineOption, packing: Packing) -> Rejection:
+    """Return why the pod is not placed on a machine."""
+    if rejection := _why_no_candidate(entry, machine) or item.topology.checker(packing.rooms.values())(machine.room):
+        return rejection
+    if item in packing.machine_of:
+        return Rejection(RejectionCause.OTHER_PLACEMENT, "is not needed, because another machine takes the pod")
+    if machine in packing.rooms:
+        return Rejection(RejectionCause.OTHER_PLACEMENT, "is needed for other pending pods")
+    if machine.pinned_only and not item.is_pinned:
+        return Rejection(RejectionCause.PINNED_ONLY, "wakes only for pods that are tied to it")
+    return Rejection(RejectionCause.MAX_SIZE, f'is in pool "{machine.pool}", which has reached its maxSize')
+
+
+def _why_unplaced(entry: PendingPod, item: Item, allowed: Sequence[MachineOption], packing: Packing) -> str:
+    """Return the reasons of the few allowed machines that come closest to taking the pod."""
+    if not allowed:
+        keys, annotations = (names.ANNOTATION_WAKE_SLOT, names.ANNOTATION_WAKE_POOL), entry.pod.metadata.annotations
+        requested = " and ".join(f'{key}="{abbreviate(annotations[key])}"' for key in keys if key in annotations)
+        return f"no machine with wake on demand matches {requested}" if requested else "the pools have no machines"
+
+    def closeness(machine: MachineOption) -> tuple[bool, ...]:
+        fits, is_match = not why_unfit(entry.needs, machine.room), is_selected(entry.needs.rules, machine.room)
+        return _is_blocked(entry, machine), machine in item.candidates, fits, is_match
+
+    listed = sorted(allowed, key=closeness, reverse=True)[:_MAX_LISTED_MACHINES]
+    reasons = [f"{machine.name} {_why_not(entry, item, machine, packing).message}" for machine in listed]
+    unlisted = len(allowed) - len(listed)
+    return "; ".join([*reasons, *([f"{unlisted} more cannot take the pod either"] if unlisted else [])])

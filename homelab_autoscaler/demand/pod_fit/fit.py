@@ -31,7 +31,7 @@ class Room:
         taints: The taints that keep pods away.
         free: The unrequested amount of each resource that the node has.
         host_ports: The ports in use.
-        planned: The pods that a plan has put on the node, as the sum of their `PodTopology.bit`.
+        planned: The pods that a plan has put on the node, as the union of their `PodTopology.itself`.
         has_unreadable_pod: Whether the node has a pod whose needs are unknown.
     """
 
@@ -39,7 +39,7 @@ class Room:
     taints: tuple[Taint, ...]
     free: Mapping[str, int]
     host_ports: UsedPorts = field(default_factory=UsedPorts)
-    planned: int = 0
+    planned: frozenset[int] = frozenset()
     has_unreadable_pod: bool = False
 
     @property
@@ -47,7 +47,7 @@ class Room:
         """The name of the node."""
         return self.labels[NODE_NAME]
 
-    def with_pods(self, pods: Iterable[Needs], planned: int = 0) -> Room:
+    def with_pods(self, pods: Iterable[Needs], planned: frozenset[int] = frozenset()) -> Room:
         """Return the room that is left after these pods are added. They do not have to fit."""
         free = dict(self.free)
         ports: list[HostPort] = []
@@ -77,10 +77,15 @@ def why_uncertain(needs: Needs, room: Room) -> str:
     return ""
 
 
+def is_selected(rules: Iterable[NodeRule], room: Room) -> bool:
+    """Return whether the node's labels match all rules."""
+    return all(any(matches(term, room.labels) for term in rule.terms) for rule in rules)
+
+
 def why_excluded(rules: Iterable[NodeRule], tolerations: Sequence[TaintToleration], room: Room) -> Rejection | None:
     """Return why the node's labels or taints keep a pod away, or None."""
     for rule in rules:
-        if not any(matches(term, room.labels) for term in rule.terms):
+        if not is_selected([rule], room):
             return rule.rejection
     for taint in room.taints:
         if not any(toleration.tolerates(taint) for toleration in tolerations):

@@ -76,7 +76,7 @@ class Destinations:
             why_rejected = topology.checker(in_use)
             fitting = (room for room in rooms.values() if not (why_rejected(room) or why_uncertain(needs, room)))
             if (room := next(fitting, None)) is not None:
-                rooms[room.name] = room.with_pods([needs], topology.bit)
+                rooms[room.name] = room.with_pods([needs], topology.itself)
             else:
                 unplaced.append(_explain(pod, needs, topology, rooms.values(), in_use))
         return unplaced

@@ -1,72 +1,43 @@
 """Checks pod anti-affinity and topology spread, which depend on the pods of other nodes. See docs/design/pod-fit.md.
 
-A domain is the set of nodes that have the same value of a label, the topology key. A set of pods is an integer with one
-bit for each pod: first the running pods, then the pods that a plan places. Indexes are built on first use, so pods
-without these constraints cost almost nothing.
+A domain is the set of nodes that have the same value of a label, the topology key. A pod is identified by its
+position: first the running pods, then the pods that a plan places.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from homelab_api.meta import abbreviate
 from homelab_autoscaler.demand.pod_fit.fit import why_excluded
-from homelab_autoscaler.demand.pod_fit.index import LabelIndex, group_nodes, members, union
-from homelab_autoscaler.demand.pod_fit.needs import Needs
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
-from homelab_autoscaler.demand.pod_fit.selectors import NAMESPACE
+from homelab_autoscaler.demand.pod_fit.selectors import NAMESPACE, matches
 from homelab_autoscaler.slot.tolerations import TaintToleration
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+    from collections.abc import Set as AbstractSet
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.demand.pod_fit.fit import Room
-    from homelab_autoscaler.demand.pod_fit.needs import AntiAffinity, Spread
+    from homelab_autoscaler.demand.pod_fit.needs import Needs, Spread
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Term
 
-PodSet: TypeAlias = int
+PodSet: TypeAlias = "AbstractSet[int]"
 _ALL_TAINTS: Final = (TaintToleration(""),)
-
-
-class _Pods:
-    """Indexes of a list of pods. Bit `i` of a result stands for the `i`-th pod."""
-
-    def __init__(self, pods: Sequence[PodSummary]) -> None:
-        self.all = pods
-
-    @cached_property
-    def labels(self) -> LabelIndex:
-        return LabelIndex([{**pod.metadata.labels, NAMESPACE: pod.namespace} for pod in self.all])
-
-    @cached_property
-    def by_anti_affinity(self) -> Mapping[AntiAffinity, PodSet]:
-        return group_nodes((i, term) for i, pod in enumerate(self.all) for term in pod.needs.anti_affinity)
-
-    @cached_property
-    def by_node(self) -> Mapping[str, PodSet]:
-        return group_nodes(enumerate(pod.occupied_node for pod in self.all))
-
-    @cached_property
-    def positions(self) -> Mapping[str, int]:
-        return {pod.key: i for i, pod in enumerate(self.all)}
-
-    @cached_property
-    def terminating(self) -> PodSet:
-        return union(1 << i for i, pod in enumerate(self.all) if pod.deleting)
 
 
 class Topology:
     """All Nodes and pods of a cluster at one time."""
 
     def __init__(self, nodes: Sequence[CoreNode], pods: Sequence[PodSummary]) -> None:
-        self._nodes = nodes
-        self._running = _Pods(pods)
+        self._rooms = list(current_rooms(nodes, ()).values())
+        self._running = pods
 
     def constrain(
         self,
@@ -84,40 +55,33 @@ class Topology:
             evicted: The running pods that will be gone.
             is_pessimistic: Whether to apply the anti-affinity terms that are not exact.
         """
-        running, planned, offset = self._running, _Pods(pods), len(self._running.all)
+        all_pods, gone = [*self._running, *pods], {pod.key for pod in evicted}
+        on_node: dict[str, set[int]] = defaultdict(set)
+        for i, pod in enumerate(self._running):
+            if pod.key not in gone:
+                on_node[pod.occupied_node].add(i)
+        domains = _Domains(self._rooms, expected, on_node)
+        terminating = {i for i, pod in enumerate(self._running) if pod.deleting}
 
-        def select(selector: Term) -> PodSet:
-            return running.labels.matching(selector) | planned.labels.matching(selector) << offset
+        @cache
+        def select(selector: Term) -> set[int]:
+            labels = ({**pod.metadata.labels, NAMESPACE: pod.namespace} for pod in all_pods)
+            return {i for i, entry in enumerate(labels) if matches(selector, entry)}
 
-        conflicts: dict[int, dict[str, PodSet]] = defaultdict(lambda: defaultdict(int))
-        for owners, shift in ((running, 0), (planned, offset)):
-            for term, repelling in owners.by_anti_affinity.items():
-                if term.is_exact or is_pessimistic:
-                    for i in members(planned.labels.matching(term.selector)):
-                        conflicts[i][term.topology_key] |= repelling << shift
-        for term, repelled in planned.by_anti_affinity.items():
-            if term.is_exact or is_pessimistic:
-                for i in members(repelled):
-                    conflicts[i][term.topology_key] |= select(term.selector)
-        if not conflicts and not any(pod.needs.spread for pod in pods):
-            return [_UNCONSTRAINED] * len(pods)
-
-        gone = union(1 << running.positions[pod.key] for pod in evicted)
-        domains = _Domains(self._rooms, expected, {name: on_node & ~gone for name, on_node in running.by_node.items()})
-        return [
-            PodTopology(
-                bit=1 << offset + i,
-                conflicts=conflicts[i],
-                spread=[(entry, select(entry.selector) & ~running.terminating) for entry in pod.needs.spread],
-                needs=pod.needs,
-                domains=domains,
-            )
-            for i, pod in enumerate(pods)
-        ]
-
-    @cached_property
-    def _rooms(self) -> list[Room]:
-        return list(current_rooms(self._nodes, ()).values())
+        terms = [(i, term) for i, pod in enumerate(all_pods) for term in pod.needs.anti_affinity]
+        terms = [(owner, term) for owner, term in terms if term.is_exact or is_pessimistic]
+        constraints = []
+        for i, pod in enumerate(pods, len(self._running)):
+            conflicts: dict[str, set[int]] = defaultdict(set)
+            labels = {**pod.metadata.labels, NAMESPACE: pod.namespace}
+            for owner, term in terms:
+                if owner == i:
+                    conflicts[term.topology_key] |= select(term.selector)
+                elif matches(term.selector, labels):
+                    conflicts[term.topology_key].add(owner)
+            spread = [(entry, select(entry.selector) - terminating) for entry in pod.needs.spread]
+            constraints.append(PodTopology(frozenset([i]), conflicts, spread, pod.needs, domains))
+        return constraints
 
 
 class _Scope(NamedTuple):
@@ -149,8 +113,8 @@ class _Domains:
         counts: dict[str, int] = {}
         for name, domain in (current | {name: expected[name] for name in planned if name in expected}).items():
             if domain is not None:
-                on_node = (self.running.get(name, 0) | planned.get(name, 0)) & pods
-                counts[domain] = counts.get(domain, 0) + on_node.bit_count()
+                on_node = (self.running.get(name, set()) | planned.get(name, set())) & pods
+                counts[domain] = counts.get(domain, 0) + len(on_node)
         return counts
 
 
@@ -159,14 +123,14 @@ class PodTopology:
     """The constraints between one pod of a plan and all other pods.
 
     Attributes:
-        bit: The set that contains only this pod. Pass it to `Room.with_pods` when the pod is placed.
+        itself: The set that contains only this pod. Pass it to `Room.with_pods` when the pod is placed.
         conflicts: For each topology key, the pods that must not be in the same domain as this pod.
         spread: Each spread constraint, with the pods that it counts.
         needs: The pod's needs without those of its volumes, which do not affect which nodes count.
         domains: The nodes of the plan.
     """
 
-    bit: PodSet
+    itself: frozenset[int]
     conflicts: Mapping[str, PodSet]
     spread: Sequence[tuple[Spread, PodSet]]
     needs: Needs
@@ -185,13 +149,13 @@ class PodTopology:
         """
         if not self.is_constrained:
             return lambda _: None
-        planned = {room.name: room.planned & ~self.bit for room in in_use}
+        planned = {room.name: room.planned - self.itself for room in in_use}
         rivals = {key: self.domains.count(_Scope(key), pods, planned) for key, pods in self.conflicts.items()}
         full = [(entry.topology_key, self._full_domains(entry, pods, planned)) for entry, pods in self.spread]
-        counted = union([*self.conflicts.values(), *(pods for _, pods in self.spread)])
+        counted = [*self.conflicts.values(), *(pods for _, pods in self.spread)]
 
         def why_rejected(room: Room) -> Rejection | None:
-            if room.name not in planned and self.domains.running.get(room.name, 0) & counted:
+            if room.name not in planned and any(self.domains.running.get(room.name, set()) & pods for pods in counted):
                 # The pods of a machine that is off may start to count only when it is on.
                 return self.checker([*in_use, room])(room)
             for key, counts in rivals.items():
@@ -208,11 +172,6 @@ class PodTopology:
 
         return why_rejected
 
-    def is_equivalent_to(self, other: PodTopology) -> bool:
-        """Return whether a pod with the same needs has the same constraints. That also depends on its labels."""
-        counts_itself = [[bool(pods & entry.bit) for _, pods in entry.spread] for entry in (self, other)]
-        return self.conflicts == other.conflicts and counts_itself[0] == counts_itself[1]
-
     def honoring_taints(self) -> PodTopology:
         """Return the constraints that the pod would have with `nodeTaintsPolicy: Honor`."""
         return replace(self, spread=[(entry._replace(honors_taints=True), pods) for entry, pods in self.spread])
@@ -227,8 +186,5 @@ class PodTopology:
         )
         counts = self.domains.count(scope, pods, planned)
         lowest = min(counts.values(), default=0) if len(counts) >= spread.min_domains else 0
-        limit = lowest + spread.max_skew - bool(pods & self.bit)
+        limit = lowest + spread.max_skew - bool(pods & self.itself)
         return {domain for domain, count in counts.items() if count > limit}
-
-
-_UNCONSTRAINED: Final = PodTopology(0, {}, (), Needs(), _Domains((), (), {}))

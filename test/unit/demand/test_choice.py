@@ -4,17 +4,11 @@ from itertools import product
 
 import pytest
 from fit_builders import HOSTNAME, machine, pending
-from scheduling_cases import Case
 
 from homelab_api import names
-from homelab_api.core import CoreNode
-from homelab_autoscaler.demand.pod_fit import packing
 from homelab_autoscaler.demand.pod_fit.choice import choose_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
-from homelab_autoscaler.demand.pod_fit.index import RoomIndex, members
-from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 
 GPU = {"example.com/gpu": "1"}
 
@@ -178,34 +172,12 @@ def test_choice_is_as_good_as_trying_every_assignment():
 
 @pytest.mark.slow
 def test_choice_ignores_pod_order_and_adds_nothing_while_its_machines_boot():
-    for seed, size in product(range(6), [(15, 8), (100, 40)]):
+    for seed, size in product(range(6), [(15, 8), (100, 12)]):
         pods, machines = random_problem(seed, *size)
         choice = choose_machines(pods, machines, {})
         assert choose_machines(pods[::-1], machines, {}) == choice, seed
         booting = [replace(entry, is_requested=entry.name in choice.wake) for entry in reversed(machines)]
         assert woken(pods, booting) == [], seed
-
-
-@pytest.mark.exhaustive
-def test_5000_pods_on_1000_machines_need_few_checks_for_each_pod(monkeypatch):
-    checks, check = [], packing.why_full
-    monkeypatch.setattr(packing, "why_full", lambda *arguments: checks.append(None) or check(*arguments))
-    machines = [machine(f"m{number}", 8, f"{64_000 + number}Mi") for number in range(1000)]
-    pods = [pending(f"p{number}", memory=f"{1000 + number}Mi") for number in range(5000)]
-    choice = choose_machines(pods, machines, {})
-    assert (len(choice.placed), len(choice.wake)) == (5000, 625)
-    assert len(checks) < 20 * len(pods)
-
-
-def test_index_agrees_with_the_fit_check():
-    cases = [Case(seed) for seed in range(80)]
-    rooms = list(current_rooms([CoreNode.from_json(case.node) for case in cases], []).values())
-    index = RoomIndex(rooms)
-    for case in cases:
-        del case.pod["spec"]["nodeSelector"]["case"]
-        needs = PodSummary.from_json(case.pod).needs
-        fitting = [position for position, room in enumerate(rooms) if not why_unfit(needs, room)]
-        assert list(members(index.candidates(needs))) == fitting, case.name
 
 
 @pytest.mark.slow

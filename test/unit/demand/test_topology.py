@@ -110,8 +110,8 @@ class TestWaking:
         assert (choice.wake, choice.rejected["m"].cause) == ({}, cause)
         assert text in choice.unplaced["apps/p0"]
 
-    # With the last seeds, a greedy packing finds a different assignment in the second plan.
-    @pytest.mark.parametrize("seed", [*range(30), 663, 1021, 2138, 4806])
+    # With the last seeds, two sets of machines alternate, or the first packing is not found again.
+    @pytest.mark.parametrize("seed", [*range(30), 663, 908, 1020, 1021, 2138, 4806])
     def test_plan_keeps_its_machines_while_they_boot(self, seed):
         rng = random.Random(seed)
         zones = {f"m{number}": rng.choice("abc") for number in range(rng.randint(2, 6))}
