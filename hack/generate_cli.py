@@ -21,7 +21,7 @@ from typer.core import TyperCommand
 
 from homelab_autoscaler.cli.app import STANDALONE_COMMANDS, app
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING, argument_name, split_examples
-from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.settings import CONFIGURABLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -95,7 +95,7 @@ def _command_sections(group: Any, parent_path: tuple[str, ...], common_flags: st
         for parameter in command.params:
             heading = _heading(parameter)
             is_common = not parameter.hidden and _parameter_row(parameter) in common_flags
-            is_setting = name == "manager" and parameter.name in Settings.model_fields
+            is_setting = name == "manager" and parameter.name in CONFIGURABLE
             if not (parameter.hidden or is_common or is_setting):
                 sections.setdefault(heading, []).append(parameter)
         for heading, parameters in sections.items():

@@ -1,6 +1,6 @@
 """The operator's timeouts, intervals and limits.
 
-Each field can be set by a flag of the manager or by an environment variable, for example
+Each field in `CONFIGURABLE` can be set by a flag of the manager or by an environment variable, for example
 `HOMELAB_AUTOSCALER_JOB_TIMEOUT=6m`. Times are stored as seconds and can be given as a number or as a duration with
 units. `--time-factor` divides all of them (see `Settings.scaled`). It does not affect times set on objects, such as a
 slot's `timeoutSeconds` or a Group's `maxNodeProvisionTime`.
@@ -8,12 +8,10 @@ slot's `timeoutSeconds` or a Group's `maxNodeProvisionTime`.
 
 from __future__ import annotations
 
-import os
-from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated, Final, Self
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
 
 from homelab_api.meta import parse_duration
 
@@ -22,8 +20,6 @@ if TYPE_CHECKING:
 
 ENV_PREFIX: Final = "HOMELAB_AUTOSCALER_"
 """Prefix of the environment variables. Their names are case-insensitive."""
-COMMON: Final = object()
-"""Marks a setting that `manager --help` shows. The others are advanced settings, which only the reference lists."""
 _BUDGETED_JOB_TIMEOUT: Final = 300.0
 """The largest `timeoutSeconds` of a slot's Job that `Settings.job_timeout` already covers.
 
@@ -31,59 +27,85 @@ If a slot sets more, the difference is added to the Job's timeout and, for a sta
 """
 
 
-@dataclass(frozen=True, slots=True)
-class DurationMarker:
-    """Marks a field as a duration, so that `Settings.scaled` divides it."""
-
-
-def to_seconds(text: str) -> float:
+def to_seconds(text: str | float) -> float:
     """Parse a duration or a number of seconds. Raises ValueError for any other text."""
     try:
         return float(text)
     except ValueError:
-        return parse_duration(text).total_seconds()
+        return parse_duration(str(text)).total_seconds()
 
 
-def _parse_seconds(value: object) -> object:
-    """Accept a timedelta, a number of seconds, or a string with a number or a duration."""
-    if isinstance(value, timedelta):
-        return value.total_seconds()
-    return to_seconds(value) if isinstance(value, str) else value
-
-
-Seconds = Annotated[float, BeforeValidator(_parse_seconds), Field(gt=0, allow_inf_nan=False), DurationMarker()]
-SecondsOrOff = Annotated[float, BeforeValidator(_parse_seconds), Field(ge=0, allow_inf_nan=False), DurationMarker()]
+Seconds = Annotated[float, BeforeValidator(to_seconds), Field(gt=0, allow_inf_nan=False)]
+SecondsOrOff = Annotated[float, BeforeValidator(to_seconds), Field(ge=0, allow_inf_nan=False)]
 Count = Annotated[int, Field(ge=1)]
 
 
-class Settings(BaseModel):
+class Constants(BaseModel):
+    """The durations and limits that users cannot set. `--time-factor` scales them, and tests may change them."""
+
+    model_config = ConfigDict(frozen=True, extra="forbid", defer_build=True)
+
+    lock_hold_limit: float = 86400.0
+    """Maximum time to respect another process's lock unless renewed. A longer stored grace period is invalid too."""
+    job_failure_target_grace: float = 30.0
+    """Time until a Job with the FailureTarget condition counts as failed."""
+    job_pod_wait: float = 20.0
+    """Time for a Job's pod to be created or removed."""
+    job_pod_force_after: float = 2.0
+    """Time until a stopped Job's pod is force-deleted."""
+    forced_pod_wait: float = 30.0
+    """Time for deleted pods to exit after a drain timeout."""
+    device_pause: float = 3.0
+    """Minimum pause between Jobs for the same power device."""
+    drain_interval: float = 1.0
+    """Maximum length of a drain step, and the pause between steps."""
+    requeue_delay: float = 1.0
+    """Requeue delay when a change is expected soon."""
+    retry_interval: float = 15.0
+    """Interval for retrying a blocked operation."""
+    eject_force_after: float = 10.0
+    """Time after its grace period until a reclaim force-deletes a pod."""
+    node_detach_wait: float = 390.0  # Longer than the six minutes after which Kubernetes force-detaches volumes.
+    """How long to keep a powered-off Node that has volumes attached."""
+    flapping_window: float = 3600.0
+    """Period in which shutdown Jobs count towards `--flapping-limit`."""
+    min_claim_ttl: float = 120.0
+    """Minimum time to keep a finished claim."""
+    claim_record_wait: float = 1.0
+    """Time for a finished claim to be recorded on its slot."""
+    slot_refresh_age: float = 10.0
+    """Maximum age of the slot data used to create a claim."""
+    mass_failure_window: float = 120.0
+    """Heartbeats lost within this period count as one mass failure."""
+    mass_failure_stagger: float = 10.0
+    """Time between operations that resume after a mass failure."""
+    ups_poll: float = 2.0
+    """Interval for reading a UPS."""
+    machine_poll: float = 1.0
+    """Interval of a slot's `spec.probe` during a boot. It is 10 times longer while on, and 60 times while off."""
+    wake_batch_window: float = 0.5
+    """How long to collect pending pods before machines are woken."""
+    wake_backoff: float = 1800.0
+    """First pause after a boot that pods did not use. It doubles each time."""
+    wake_backoff_max: float = 43200.0
+    """Longest pause after boots that pods did not use."""
+    max_transitions: int = 32
+    """Maximum entries in a slot's `status.recentTransitions`."""
+    history_window: float = 86400.0
+    """How long to keep a slot's transitions and activations."""
+    max_activations: int = 512
+    """Maximum entries in a slot's `status.recentActivations`."""
+
+
+class Settings(Constants):
     """The operator's settings. They are immutable, so a change requires a restart.
 
     Raises:
         pydantic.ValidationError: A value is invalid. The error names the field and what it accepts.
     """
 
-    model_config = ConfigDict(
-        frozen=True,
-        extra="forbid",
-        validate_default=True,
-        defer_build=True,
-    )
-
-    @model_validator(mode="before")
-    @classmethod
-    def _from_environment(cls, given: object) -> object:
-        """Fill in fields that were not passed explicitly from environment variables."""
-        if not isinstance(given, dict):
-            return given
-        variables = {name.lower(): value for name, value in os.environ.items()}
-        from_env = {
-            name: variables.get(f"{ENV_PREFIX}{name}".lower()) for name in cls.model_fields if name not in given
-        }
-        return {**given, **{name: value for name, value in from_env.items() if value is not None}}
-
     # Startup
-    job_timeout: Annotated[Seconds, COMMON] = 300.0
+    job_timeout: Seconds = 300.0
     """How long a startup or shutdown Job may run."""
     monitor_poll: Seconds = 30.0
     """Fallback interval for checking a running Job."""
@@ -95,112 +117,52 @@ class Settings(BaseModel):
     """Maximum backoff between attempts to uncordon a node."""
     deadline_slack: Seconds = 60.0
     """Margin added to a claim's boot deadline."""
-    autoscaler_max_node_provision_time: Annotated[Seconds, COMMON] = 900.0
+    autoscaler_max_node_provision_time: Seconds = 900.0
     """Cluster Autoscaler's boot timeout, for pools without `maxNodeProvisionTime`."""
 
     # Operations
     lock_timeout: Seconds = 300.0
     """Time until a slot's operation lock expires unless renewed."""
-    lock_hold_limit: Seconds = 86400.0
-    """Maximum time to respect another process's lock unless renewed."""
     min_stuck_time: Seconds = 900.0
     """Minimum time before an operation counts as stuck."""
-    job_failure_target_grace: Seconds = 30.0
-    """Time until a Job with the FailureTarget condition counts as failed."""
-    job_pod_wait: Seconds = 20.0
-    """Time for a Job's pod to be created or removed."""
-    job_pod_force_after: Seconds = 2.0
-    """Time until a stopped Job's pod is force-deleted."""
-    forced_pod_wait: Seconds = 30.0
-    """Time for deleted pods to exit after a drain timeout."""
-    device_pause: Seconds = 3.0
-    """Minimum pause between Jobs for the same power device."""
-    probe_after: Annotated[SecondsOrOff, COMMON] = 300.0
+    probe_after: SecondsOrOff = 300.0
     """Interval between queries of a power device. 0 queries only on request."""
     activity_interval: Seconds = 300.0
     """Interval between activity checks while a machine is in use, or while its check fails."""
-    drain_interval: Seconds = 1.0
-    """Maximum length of a drain step, and the pause between steps."""
-    requeue_delay: Seconds = 1.0
-    """Requeue delay when a change is expected soon."""
-    retry_interval: Seconds = 15.0
-    """Interval for retrying a blocked operation."""
-    eject_force_after: Seconds = 10.0
-    """Time after its grace period until a reclaim force-deletes a pod."""
-    return_grace: Annotated[Seconds, COMMON] = 600.0
-    """How long a returned machine stays on without a claim."""
-    return_grace_limit: Seconds = 86400.0
-    """A stored return grace period longer than this is invalid."""
+    return_grace: Annotated[Seconds, Field(le=86400)] = 600.0
+    """How long a returned machine stays on without a claim. At most a day."""
     never_used_wait: Seconds = 60.0
     """Delay before powering off a machine that was never claimed."""
 
     # Shutdown
-    power_off_wait: Annotated[Seconds, COMMON] = 120.0
+    power_off_wait: Seconds = 120.0
     """Time for a machine to power off after its shutdown Job."""
     detach_wait: Seconds = 60.0
     """Time for volumes to detach between drain and power-off."""
-    node_detach_wait: Seconds = 390.0  # Longer than the six minutes after which Kubernetes force-detaches volumes.
-    """How long to keep a powered-off Node that has volumes attached."""
     heartbeat_timeout: Seconds = 40.0
     """Time without a Lease renewal until the heartbeat is missing. Match the kubelet's nodeLeaseDurationSeconds."""
     shutdown_pause: Seconds = 1800.0
-    """Pause after `--max-attempts` failed shutdowns."""
-    flapping_limit: Annotated[Count, COMMON] = 6
-    """Shutdown Jobs allowed per machine within `--flapping-window`, an hour by default."""
-    flapping_window: Seconds = 3600.0
-    """Period in which shutdown Jobs count towards `--flapping-limit`."""
-    flapping_pause: Seconds = 1800.0
-    """Pause of shutdowns after `--flapping-limit` is reached."""
+    """Pause after `--max-attempts` failed shutdowns, or after `--flapping-limit` is reached."""
+    flapping_limit: Count = 6
+    """Shutdown Jobs allowed per machine within an hour."""
 
     # Claims and schedules
-    max_attempts: Annotated[Count, COMMON] = 3
+    max_attempts: Count = 3
     """Consecutive failed startups or shutdowns before retries pause."""
-    exhausted_after: Annotated[SecondsOrOff, COMMON] = 1800.0
+    exhausted_after: SecondsOrOff = 1800.0
     """Pause after `--max-attempts` failed startups. 0 requires a manual claim."""
     finalizer_poll: Seconds = 15.0
     """Interval for checking the machine of a deleted claim."""
-    claim_ttl: Annotated[Seconds, COMMON] = 3600.0
+    claim_ttl: Seconds = 3600.0
     """How long to keep a finished claim by default."""
-    min_claim_ttl: Seconds = 120.0
-    """Minimum time to keep a finished claim."""
-    claim_record_wait: Seconds = 1.0
-    """Time for a finished claim to be recorded on its slot."""
-    slot_refresh_age: Seconds = 10.0
-    """Maximum age of the slot data used to create a claim."""
 
     # Pools
     idle_resync: Seconds = 300.0
     """Reconcile interval when nothing changes."""
-    mass_failure_window: Seconds = 120.0
-    """Heartbeats lost within this period count as one mass failure."""
-    mass_failure_fraction: Annotated[float, Field(gt=0, le=1)] = 0.5
-    """A mass failure affects more than this fraction of a pool's ready machines."""
-    mass_failure_min: Count = 3
-    """A mass failure affects at least this many machines."""
-    mass_failure_stagger: Seconds = 10.0
-    """Time between operations that resume after a mass failure."""
-    ups_poll: Seconds = 2.0
-    """Interval for reading a UPS."""
-    machine_poll: Seconds = 1.0
-    """Interval of a slot's `spec.probe` during a boot. It is 10 times longer while on, and 60 times while off."""
 
     # Wake on demand
-    wake_batch_window: Seconds = 0.5
-    """How long to collect pending pods before machines are woken."""
     wake_settle_time: Seconds = 60.0
     """Time for the scheduler to use a machine that has become ready."""
-    wake_backoff: Seconds = 1800.0
-    """First pause after a boot that pods did not use. It doubles each time."""
-    wake_backoff_max: Seconds = 43200.0
-    """Longest pause after boots that pods did not use."""
-
-    # History
-    max_transitions: Count = 32
-    """Maximum entries in a slot's `status.recentTransitions`."""
-    history_window: Seconds = 86400.0
-    """How long to keep a slot's transitions and activations."""
-    max_activations: Count = 512
-    """Maximum entries in a slot's `status.recentActivations`."""
 
     @property
     def take_back_wait(self) -> float:
@@ -261,7 +223,7 @@ class Settings(BaseModel):
         return max(self.min_stuck_time, self.boot_window(max_node_provision_time, timeout_seconds) + self.lock_timeout)
 
     def scaled(self, factor: float) -> Self:
-        """Return a copy with every duration divided by `factor`. Counts and fractions are unchanged.
+        """Return a copy with every duration divided by `factor`. Counts are unchanged.
 
         Raises:
             ValueError: The factor is not a positive, finite number.
@@ -275,14 +237,15 @@ class Settings(BaseModel):
         return self.model_copy(update=times)
 
 
-def is_common(field: FieldInfo) -> bool:
-    """Return whether a setting is marked as `COMMON`."""
-    return COMMON in field.metadata
+CONFIGURABLE: Final = {
+    name: field for name, field in Settings.model_fields.items() if name not in Constants.model_fields
+}
+"""The fields that have a flag and an environment variable."""
 
 
 def is_duration(field: FieldInfo) -> bool:
-    """Return whether a setting is a duration in seconds, and not a count or a fraction."""
-    return any(isinstance(marker, DurationMarker) for marker in field.metadata)
+    """Return whether a setting is a duration in seconds, and not a count."""
+    return field.annotation is float
 
 
 def _extra_job_timeout(timeout_seconds: float | None) -> float:

@@ -133,10 +133,6 @@ webUI:
     userHeader: Remote-User
     # Header with the groups. The proxy must replace a client's header of this name. Empty ignores groups.
     groupsHeader: Remote-Groups
-    # Separates the groups in that header. Authentik uses the vertical bar.
-    groupsSeparator: ','
-    # Prefix for the proxy's usernames and groups in RBAC. If it is empty, the proxy can name your administrators.
-    namePrefix: 'web:'
 
 homeAssistant:
   # MQTT broker, such as `mqtt://mqtt.lan:1883`, or `mqtts://` for TLS. Setting it installs the Home Assistant bridge.

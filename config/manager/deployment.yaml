@@ -80,7 +80,6 @@ spec:
             - manager
             - --namespace=homelab-pools
             - --webhook-address=:9443
-            - --job-priority-class=homelab-autoscaler-job
           env:
             - name: POD_NAME
               valueFrom:

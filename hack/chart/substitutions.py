@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
+from homelab_autoscaler.cli.manager.prometheus import CREDENTIALS_DIR
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
 from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.operator import CLUSTER_API_POLICY
@@ -47,9 +48,7 @@ _RESOURCE_POLICY = "metadata annotations helm.sh/resource-policy"
 # Argo CD observes the resource policy when an Application is deleted, but not when it prunes. It prunes no CRDs.
 _SYNC_OPTIONS = "metadata annotations argocd.argoproj.io/sync-options"
 _NAME_LABEL = '"app.kubernetes.io/name":"%s"'
-_PROMETHEUS_SERVERS = ".Values.prometheusSchedules.servers"
-_EACH_PROMETHEUS = f"range $name, $server := {_PROMETHEUS_SERVERS}"
-_PROMETHEUS_DIR = "/etc/prometheus-servers"
+_EACH_PROMETHEUS = "range $name, $server := .Values.prometheusSchedules.servers"
 _EACH_UPS = "range $index, $server := .Values.ups.servers"
 _UPS_DIR = "/etc/ups-servers/{{ $index }}/{{ . }}"
 """The directory of a NUT server's Secret. Several servers can use the same Secret."""
@@ -101,9 +100,8 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("Deployment", MANAGER): {
         f"{_CONTAINER} args ++": InAction("range .Values.nodes.allowed", "--allowed-node={{ . }}"),
         f"{_CONTAINER} args +++": InAction(_EACH_PROMETHEUS, "--prometheus-server={{ $name }}={{ $server.url }}"),
-        f"{_CONTAINER} args ++++": InAction(f"if {_PROMETHEUS_SERVERS}", f"--prometheus-credentials={_PROMETHEUS_DIR}"),
         f"{_CONTAINER} volumeMounts ++": _for_each_prometheus_secret(
-            mountPath=_PROMETHEUS_DIR + "/{{ $name }}", readOnly=True
+            mountPath=CREDENTIALS_DIR + "/{{ $name }}", readOnly=True
         ),
         f"{_POD} volumes ++": _for_each_prometheus_secret(secret=_OPTIONAL_SECRET),
         f"{_CONTAINER} args +wake": InAction("range .Values.wakeOnDemand.namespaces", "--wake-namespace={{ . }}"),
@@ -247,8 +245,6 @@ _TEXT_REPLACEMENTS = {
     f"{MANAGER}-proxy": "{{ .Values.webUI.forwardAuth.secretName }}",
     "=Remote-User": "={{ .Values.webUI.forwardAuth.userHeader }}",
     "=Remote-Groups": "={{ .Values.webUI.forwardAuth.groupsHeader }}",
-    "--web-groups-separator=,": "--web-groups-separator={{ .Values.webUI.forwardAuth.groupsSeparator }}",
-    "--web-name-prefix=web:": "--web-name-prefix={{ .Values.webUI.forwardAuth.namePrefix }}",
     "--notify-format=json": "--notify-format={{ .Values.notifications.format }}",
 }
 """Substrings to replace in every string, in this order."""

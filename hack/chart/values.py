@@ -200,18 +200,6 @@ VALUES = (
         {"pattern": f"^({HEADER_PATTERN})?$"},
     ),
     ChartValue(
-        "webUI.forwardAuth.groupsSeparator",
-        ",",
-        "Separates the groups in that header. Authentik uses the vertical bar.",
-        {"enum": [",", ";", "|"]},
-    ),
-    ChartValue(
-        "webUI.forwardAuth.namePrefix",
-        "web:",
-        "Prefix for the proxy's usernames and groups in RBAC. If it is empty, the proxy can name your administrators.",
-        {"pattern": "^[-A-Za-z0-9.:/#_]*$", "not": {"pattern": "^system:"}},
-    ),
-    ChartValue(
         "homeAssistant.broker",
         "",
         "MQTT broker, such as `mqtt://mqtt.lan:1883`, or `mqtts://` for TLS. Setting it installs the Home Assistant "

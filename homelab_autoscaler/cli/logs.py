@@ -9,14 +9,6 @@ from enum import StrEnum
 import structlog
 
 
-class LogFormat(StrEnum):
-    """The format of log lines."""
-
-    AUTO = "auto"
-    CONSOLE = "console"
-    JSON = "json"
-
-
 class LogLevel(StrEnum):
     """The minimum severity that is logged."""
 
@@ -26,21 +18,17 @@ class LogLevel(StrEnum):
     ERROR = "error"
 
 
-def configure_logs(level: LogLevel = LogLevel.INFO, log_format: LogFormat = LogFormat.AUTO) -> None:
+def configure_logs(level: LogLevel = LogLevel.INFO) -> None:
     """Send the logs of this process to stderr.
 
     Args:
         level: Messages below this severity are dropped before they are formatted.
-        log_format: AUTO selects CONSOLE on a terminal and JSON otherwise.
     """
-    use_console = log_format is LogFormat.CONSOLE or (log_format is LogFormat.AUTO and sys.stderr.isatty())
     level_number = getattr(logging, level.value.upper())
     renderers: list[structlog.types.Processor]
-    if use_console:
+    if sys.stderr.isatty():
         timestamper = structlog.processors.TimeStamper(fmt="%H:%M:%S.%f", utc=False, key="time")
-        renderers = [
-            structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty(), exception_formatter=structlog.dev.plain_traceback)
-        ]
+        renderers = [structlog.dev.ConsoleRenderer(colors=True, exception_formatter=structlog.dev.plain_traceback)]
     else:
         timestamper = structlog.processors.TimeStamper(fmt="iso", utc=True, key="time")
         renderers = [structlog.processors.format_exc_info, structlog.processors.JSONRenderer()]

@@ -1,4 +1,4 @@
-"""Exposes every field of `Settings` as a flag and an environment variable of the `manager` command.
+"""Exposes the `CONFIGURABLE` settings as flags of the `manager` command, and as environment variables.
 
 A new field gets its flag, variable and help text without a change here. Flags override the environment, which overrides
 the defaults. The model validates all values, so errors read the same for every source.
@@ -9,23 +9,25 @@ from __future__ import annotations
 import inspect
 import math
 import os
-from datetime import timedelta
-from typing import TYPE_CHECKING, Annotated, Any
+import re
+from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 from pydantic import ValidationError
 
 from homelab_api.docstrings import field_descriptions
-from homelab_api.meta import format_duration
 from homelab_api.schema import DURATION_FIX
+from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.help import ADVANCED_HEADING
-from homelab_autoscaler.settings import ENV_PREFIX, Settings, is_common, is_duration, to_seconds
+from homelab_autoscaler.settings import CONFIGURABLE, ENV_PREFIX, Settings, to_seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Callable, Mapping
 
-    from pydantic.fields import FieldInfo
+
+_SERVICE_LINK: Final = re.compile(r".*_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_\d+_(TCP|UDP|SCTP).*)?)")
+"""The variables that Kubernetes sets for each Service, unless a pod has `enableServiceLinks: false`."""
 
 
 def flag_name(field: str) -> str:
@@ -43,56 +45,52 @@ def with_settings_flags(function: Callable[..., None]) -> Callable[..., None]:
     # Typer derives the flags from the signature and the annotations, so replace `**settings` in both.
     signature = inspect.signature(function, eval_str=True)
     declared = [parameter for parameter in signature.parameters.values() if parameter.kind is not parameter.VAR_KEYWORD]
-    parameters = [*declared, *_settings_parameters()]
+    parameters = [*declared, *(_parameter(name) for name in CONFIGURABLE)]
     function.__signature__ = signature.replace(parameters=parameters)  # type: ignore[attr-defined]
-    hints = {name: hint for name, hint in inspect.get_annotations(function).items() if name != "settings"}
-    hints |= {parameter.name: parameter.annotation for parameter in _settings_parameters()}
-    function.__annotations__ = hints
+    function.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
     return function
 
 
-def _settings_parameters() -> Iterator[inspect.Parameter]:
-    for name, field in Settings.model_fields.items():
-        option: Any = typer.Option(
-            flag_name(name),
-            help=field_descriptions(Settings)[name],
-            metavar="DURATION" if is_duration(field) else "NUMBER",
-            show_default=format_default(field),
-            rich_help_panel="Settings" if is_common(field) else ADVANCED_HEADING,
-        )
-        yield inspect.Parameter(
-            name, inspect.Parameter.KEYWORD_ONLY, default=None, annotation=Annotated[str | None, option]
-        )
-
-
-def format_default(field: FieldInfo) -> str:
-    """Return a setting's default value as a user would write it, for example `5m`."""
-    return format_duration(timedelta(seconds=field.default)) if is_duration(field) else str(field.default)
+def _parameter(name: str) -> inspect.Parameter:
+    option = typer.Option(flag_name(name), help=field_descriptions(Settings)[name], rich_help_panel=ADVANCED_HEADING)
+    annotation = Annotated[str | None, option]
+    return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=None, annotation=annotation)
 
 
 def read_settings(flag_values: Mapping[str, str | None], time_factor: float = 1.0) -> Settings:
     """Return the settings from flags, environment and defaults, with all durations divided by `time_factor`.
 
-    `Settings` reads the environment itself. `flag_values` has None for each flag that was not given.
+    `flag_values` has None for each flag that was not given.
 
     Raises:
-        UsageError: A value is invalid. The message names the flag or variable, the value and the reason.
+        UsageError: A value is invalid, or an environment variable is unknown. The message names the flag or variable.
     """
-    given = {name: value for name, value in flag_values.items() if value is not None}
+    given = {name: (env_var_name(name), value) for name, value in _read_environment().items()}
+    given |= {name: (flag_name(name), value) for name, value in flag_values.items() if value is not None}
     try:
-        return Settings(**given).scaled(time_factor)
+        return Settings.model_validate({name: value for name, (_, value) in given.items()}).scaled(time_factor)
     except ValidationError as error:
-        raise UsageError("\n".join(_describe_invalid_value(entry, given) for entry in error.errors())) from error
+        messages = (_describe_invalid_value(*given[str(entry["loc"][0])], entry["msg"]) for entry in error.errors())
+        raise UsageError("\n".join(messages)) from error
     except ValueError as error:  # Raised by `scaled`.
         raise UsageError(f"--time-factor: {error}") from error
 
 
-def _describe_invalid_value(entry: Any, given: Mapping[str, str | None]) -> str:
-    """Return the message for one entry of pydantic's `ValidationError.errors()`."""
-    name = str(entry["loc"][0]).lower()
-    source = flag_name(name) if name in given else env_var_name(name)
-    value = given.get(name) or os.environ.get(env_var_name(name)) or entry["input"]
-    reason = str(entry["msg"]).removeprefix("Value error, ")
+def _read_environment() -> dict[str, str]:
+    """Return the values of the environment variables with `ENV_PREFIX`, by setting."""
+    settings = {env_var_name(name): name for name in CONFIGURABLE}
+    own = [key for key in os.environ if key.upper().startswith(ENV_PREFIX) and not _SERVICE_LINK.fullmatch(key)]
+    if unknown := [key for key in own if key.upper() not in settings]:
+        raise UsageError(
+            f"unknown environment variable {', '.join(unknown)}. Unset it, or remove it from the Helm value extraEnv. "
+            f"The settings are listed in {docs_link('reference/settings.md')}"
+        )
+    return {settings[key.upper()]: os.environ[key] for key in own}
+
+
+def _describe_invalid_value(source: str, value: str, message: str) -> str:
+    """Return the error for a flag or variable, from the `message` of pydantic."""
+    reason = message.removeprefix("Value error, ")
     return f'{source}: "{value}" is invalid: {reason[:1].lower()}{reason[1:]}'
 
 

@@ -141,7 +141,7 @@ class Candidates:
         A machine whose startup has begun is filled before one whose claim can still be cancelled. A machine that was
         just in use is woken again. If the machines alternated, none would boot often enough to be kept on.
         """
-        was_just_used = self._now - entry.rank.last_used < timedelta(seconds=self._settings.flapping_pause)
+        was_just_used = self._now - entry.rank.last_used < timedelta(seconds=self._settings.shutdown_pause)
         return not (entry.claim and entry.claim.committed), not was_just_used, entry.rank
 
     def why_no_room(self, entry: Candidate, claim: NodeClaim) -> Rejection | None:

@@ -399,7 +399,7 @@ def _frequent_boots(candidate: Candidate, settings: Settings, now: datetime) -> 
     on instead of off, so that one tenant cannot use it to block the others.
     """
     count, window = settings.flapping_limit, timedelta(seconds=2 * settings.flapping_window)
-    until = candidate.idle_since + timedelta(seconds=settings.flapping_pause)
+    until = candidate.idle_since + timedelta(seconds=settings.shutdown_pause)
     if candidate.slot.spec.probe and heartbeat_lost_at(candidate.claim):
         return
     if has_booted_often(candidate.slot.status, count, window) and max(now, candidate.due_at) < until:

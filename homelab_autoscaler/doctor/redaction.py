@@ -14,7 +14,7 @@ from homelab_api import names
 from homelab_autoscaler.lifecycle.jobs.pod_problems import redact_command_line
 from homelab_autoscaler.power.redaction import REDACTED
 from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
-from homelab_autoscaler.settings import ENV_PREFIX, Settings
+from homelab_autoscaler.settings import CONFIGURABLE, ENV_PREFIX
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -36,7 +36,7 @@ _SENSITIVE_ANNOTATIONS: Final = frozenset(
         names.ANNOTATION_APPLIED_NODE_ANNOTATIONS,
     }
 )
-_SETTING_VARIABLES: Final = frozenset(ENV_PREFIX + name.upper() for name in Settings.model_fields)
+_SETTING_VARIABLES: Final = frozenset(ENV_PREFIX + name.upper() for name in CONFIGURABLE)
 _MIN_QUOTED_LENGTH: Final = 6
 _TEXT_RULES: Final = (
     r"(\(exit code -?\d+\)[^:\n]{0,80}: )(?s:.+)",  # The operator quotes the log of a failed script.

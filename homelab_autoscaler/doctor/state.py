@@ -24,7 +24,7 @@ from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.doctor.neighbours import Neighbours, read_neighbours
 from homelab_autoscaler.doctor.volumes import resolve_servers
 from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
-from homelab_autoscaler.install.permissions import ACTION_ACCOUNTS, LEADER_LEASE
+from homelab_autoscaler.install.permissions import ACTION_ACCOUNTS, LEADER_LEASE, WEBHOOK_CONFIGURATION
 from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.reclaim.agent_health import list_agent_pods
@@ -34,7 +34,6 @@ from homelab_autoscaler.schedule.validation import K0SMOTRON
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.record import operator_only_annotations
 from homelab_autoscaler.util.sorting import natural_key
-from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -239,7 +238,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         },
         enforced_policies=_read_if_permitted(lambda: _read_enforced_policies(client)),
         action_accounts=_read_if_permitted(lambda: _list_action_accounts(client, target)) or (),
-        webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
+        webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION)),
         leader_leases=_read_if_permitted(
             lambda: client.list(Lease, target.operator_namespace, field_selector=f"metadata.name={LEADER_LEASE}").items
         ),

@@ -22,11 +22,13 @@ _COORDINATION: Final = "coordination.k8s.io"
 
 LEADER_LEASE: Final = "homelab-autoscaler"
 """The name of the leader election Lease."""
+WEBHOOK_SERVICE: Final = "homelab-autoscaler-webhook"
+"""The name of the webhook's Service, and of the Secret with its certificate."""
 CERTIFICATE_SECRETS: Final = (
     "homelab-autoscaler-grpc-ca",
     "homelab-autoscaler-grpc-client",
     "homelab-autoscaler-grpc-server",
-    "homelab-autoscaler-webhook",
+    WEBHOOK_SERVICE,
 )
 """The Secrets that the operator creates and reads: the certificates of the provider and the webhook."""
 RENEWED_SECRETS: Final = tuple(name for name in CERTIFICATE_SECRETS if not name.endswith("-ca"))

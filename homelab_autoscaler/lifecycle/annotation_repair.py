@@ -190,7 +190,7 @@ def _repair_return_grace(snapshot: SlotSnapshot, settings: Settings) -> Annotati
     if raw is None:
         return None
     until = annotation_values.read_time(raw)
-    if until is not None and until <= snapshot.now + timedelta(seconds=settings.return_grace_limit):
+    if until is not None and until <= snapshot.now + timedelta(seconds=settings.lock_hold_limit):
         return None
     new_until = _truncate_to_second(snapshot.now + timedelta(seconds=settings.return_grace))
     message = (

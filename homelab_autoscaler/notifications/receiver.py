@@ -7,13 +7,14 @@ import http.client
 import re
 import urllib.request
 from http import HTTPStatus
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 from urllib.parse import SplitResult, unquote_to_bytes, urlsplit
 
 from homelab_autoscaler.notifications.notification import render_request
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from homelab_autoscaler.notifications.notification import Notification, NotificationFormat
 
 _TIMEOUT: Final = 5.0
@@ -40,16 +41,16 @@ class NotificationReceiver:
     Redirects are not followed. The proxy environment variables are respected.
 
     Args:
-        url: The URL, or a file that contains it and is read again for each notification. `user:password@` is sent as
-            basic authentication.
+        read_url: Returns the URL. It is called again for each notification. `user:password@` is sent as basic
+            authentication.
         body_format: The format of the request body.
 
     Raises:
         DeliveryError: The URL is invalid, or its file cannot be read.
     """
 
-    def __init__(self, url: str | Path, body_format: NotificationFormat) -> None:
-        self._url_source = url
+    def __init__(self, read_url: Callable[[], str], body_format: NotificationFormat) -> None:
+        self._url_source = read_url
         self._body_format = body_format
         self._read_url()  # Reject an invalid URL now, not at the first notification.
 
@@ -90,10 +91,8 @@ class NotificationReceiver:
             )
 
     def _read_url(self) -> SplitResult:
-        source = self._url_source
         try:
-            text = source.read_text(encoding="ascii") if isinstance(source, Path) else source
-            text = text.strip()
+            text = self._url_source().strip()
             url = urlsplit(text)
             # Reading `port` also validates it: it raises ValueError unless it is a number from 0 to 65535.
             if _ASCII_HTTP_URL.fullmatch(text) and url.hostname and url.port != 0:

@@ -1,7 +1,7 @@
 """The provider's port. It authenticates clients with mutual TLS and forwards their bytes to grpcio on a Unix socket.
 
 A client of this port can power machines off. If grpcio served the port, unfinished handshakes could use up its
-connection limit and lock out Cluster Autoscaler, and its TLS library rejects Ed25519 certificates.
+connection limit and lock out Cluster Autoscaler.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.stop import StopSignal
 
 CLIENT_NAME: Final = "cluster-autoscaler"
-"""The common name or DNS name that a client certificate must have."""
+"""The common name that a client certificate must have."""
 MAX_HANDSHAKES: Final = 32
 MAX_CLIENTS: Final = 8
 """The limit for authenticated connections."""
@@ -40,14 +40,14 @@ class Gateway:
     Args:
         address: `host:port` or `:port`.
         backend: The path of the Unix socket.
-        tls: Returns the TLS context for a new connection, or None to forward it without authentication.
+        tls: Returns the TLS context for a new connection.
 
     Raises:
         ValueError: The address is invalid.
         OSError: The address is in use or does not belong to this host.
     """
 
-    def __init__(self, address: str, backend: str, tls: Callable[[], ssl.SSLContext | None]) -> None:
+    def __init__(self, address: str, backend: str, tls: Callable[[], ssl.SSLContext]) -> None:
         self._backend = backend
         self._tls = tls
         self._lock = threading.Lock()
@@ -71,16 +71,15 @@ class Gateway:
             self._rejections = (self._rejections[0] + 1, reason)
 
     async def _serve_client(self, connection: socket.socket) -> None:
-        context = self._tls()
         reader = asyncio.StreamReader(RECEIVE_BUFFER_BYTES)
         protocol = asyncio.StreamReaderProtocol(reader)
         try:
-            transport = await open_transport(connection, protocol, context)
+            transport = await open_transport(connection, protocol, self._tls())
         except OSError as error:
             self._record_rejection(str(error) or "the client closed the connection during the TLS handshake")
             return
         try:
-            if context and CLIENT_NAME not in _names(transport.get_extra_info("peercert") or {}):
+            if CLIENT_NAME not in _names(transport.get_extra_info("peercert") or {}):
                 self._record_rejection(f'the client certificate does not have the name "{CLIENT_NAME}"')
             elif self._client_count >= MAX_CLIENTS:
                 self._record_rejection(f"{MAX_CLIENTS} clients are already connected")
@@ -136,8 +135,5 @@ async def _client_data(reader: asyncio.StreamReader) -> AsyncIterator[bytes]:
 
 
 def _names(certificate: dict[str, Any]) -> set[str]:
-    """Return the common names and DNS names of a certificate in the format of `SSLSocket.getpeercert`."""
-    subject = [attribute for part in certificate.get("subject", ()) for attribute in part]
-    return {
-        value for kind, value in (*subject, *certificate.get("subjectAltName", ())) if kind in {"commonName", "DNS"}
-    }
+    """Return the common names of a certificate in the format of `SSLSocket.getpeercert`."""
+    return {value for part in certificate.get("subject", ()) for kind, value in part if kind == "commonName"}

@@ -6,6 +6,7 @@ could give conflicting answers about one pool.
 
 from __future__ import annotations
 
+import ssl
 import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -25,19 +26,17 @@ from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.service import SERVICE_NAME, CloudProviderService
 from homelab_autoscaler.provider.state.pool import PoolState
-from homelab_autoscaler.runtime.certs import CertificateError, MutualTlsFiles, MutualTlsSecrets, server_context
+from homelab_autoscaler.runtime.certs import CertificateError, MutualTlsSecrets, server_context
 from homelab_autoscaler.runtime.errors import ApiError
 from homelab_autoscaler.runtime.stop import StopSignal
 
 if TYPE_CHECKING:
-    import ssl
     from datetime import datetime
 
     import grpc
     from prometheus_client import CollectorRegistry
 
     from homelab_autoscaler.runtime.cache import Cache
-    from homelab_autoscaler.runtime.certs import MutualTlsSource
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.recorder import EventRecorder
@@ -45,7 +44,8 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
-DEFAULT_ADDRESS: Final = ":50051"
+SERVICE: Final = "homelab-autoscaler-grpc"
+"""The name of the Service, and the prefix of the certificate Secrets."""
 _STOP_GRACE: Final = 2.0
 _REJECTION_REPORT_INTERVAL: Final = 10.0
 
@@ -60,35 +60,15 @@ class ProviderOptions:
 
     Attributes:
         address: `host:port` or `:port`. Port 0 selects a free port.
-        plaintext: Serve without TLS or authentication. For experiments only.
-        service: Name of the Service, and prefix of the certificate Secrets.
-        secrets_namespace: Namespace of those Secrets, which is the operator's own.
-        hosts: Additional DNS names and IP addresses for the server certificate.
-        certificate: PEM file to use instead of the operator's own CA. Requires `key` and `client_ca`.
-        key: PEM file with the certificate's private key.
-        client_ca: PEM file with the CA of client certificates.
+        secrets_namespace: Namespace of the certificate Secrets, which is the operator's own.
         call_timeout: Seconds allowed for a call that uses the API server. The autoscaler waits 5 by default.
         certificate_check_interval: Seconds between certificate checks.
     """
 
-    address: str = DEFAULT_ADDRESS
-    plaintext: bool = False
-    service: str = "homelab-autoscaler-grpc"
+    address: str
     secrets_namespace: str = "homelab-autoscaler-system"
-    hosts: tuple[str, ...] = ()
-    certificate: str | None = None
-    key: str | None = None
-    client_ca: str | None = None
     call_timeout: float = 4.0
     certificate_check_interval: float = 3600.0
-
-    def __post_init__(self) -> None:
-        """Reject incomplete or contradictory TLS settings."""
-        files = (self.certificate, self.key, self.client_ca)
-        if any(files) and not all(files):
-            raise ProviderError("set all of --grpc-certificate, --grpc-key and --grpc-client-ca, or none of them")
-        if any(files) and self.plaintext:
-            raise ProviderError("--grpc-plaintext cannot be combined with certificate files. Remove one of them")
 
 
 class ProviderServer:
@@ -127,8 +107,8 @@ class ProviderServer:
         self._clock = clock
         self._recorder = recorder
         self._metrics = ProviderMetrics(registry)
-        self._tls_source = None if options.plaintext else self._certificate_source()
-        self._tls_context: ssl.SSLContext | None = None
+        self._tls_source = MutualTlsSecrets(client, clock, options.secrets_namespace, SERVICE, client_name=CLIENT_NAME)
+        self._tls_context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)  # Without a certificate, it accepts no client.
         self._expiry: dict[str, datetime] = {}
         self._serving = threading.Event()
         self.port = 0
@@ -148,7 +128,10 @@ class ProviderServer:
         Raises:
             ProviderError: The address cannot be bound, or the certificates are unusable.
         """
-        self._load_initial_certificates()
+        try:
+            self._load_certificates()
+        except (CertificateError, ApiError) as error:
+            raise ProviderError(f"cannot load the TLS certificate for the gRPC provider: {error}") from error
         # Only this user can open the directory, so no client can bypass the gateway.
         with tempfile.TemporaryDirectory(prefix="provider-") as directory:
             self._serve(f"{directory}/socket", stop)
@@ -170,8 +153,7 @@ class ProviderServer:
             self.leader_label.acquire()  # The gRPC Service selects the pod with this label.
             for name in (health.OVERALL_HEALTH, SERVICE_NAME):
                 health_service.set(name, health_pb2.HealthCheckResponse.SERVING)
-            tls = not self.options.plaintext
-            log.info("gRPC provider started", address=self.options.address, port=self.port, tls=tls)
+            log.info("gRPC provider started", address=self.options.address, port=self.port)
             self._serving.set()
             self._maintain_tls(gateway, stop)
         finally:
@@ -214,24 +196,8 @@ class ProviderServer:
                 f"another --grpc-address ({error})"
             ) from error
 
-    def _load_initial_certificates(self) -> None:
-        address = self.options.address
-        if self._tls_source is None:
-            log.warning(
-                "PLAINTEXT: anyone who can reach this port can power machines on and off; use TLS except in "
-                "experiments",
-                address=address,
-            )
-            return
-        try:
-            self._load_certificates(self._tls_source)
-        except (CertificateError, ApiError) as error:
-            raise ProviderError(
-                f"cannot load the TLS certificate for the gRPC provider on {address}: {error}"
-            ) from error
-
-    def _load_certificates(self, source: MutualTlsSource) -> None:
-        bundle = source.load()
+    def _load_certificates(self) -> None:
+        bundle = self._tls_source.load()
         context = server_context(bundle.server, bundle.client_ca)
         context.set_alpn_protocols(["h2"])
         self._tls_context = context
@@ -258,18 +224,7 @@ class ProviderServer:
 
     def renew_certificates(self) -> None:
         """Reload the certificates for new connections. On failure, keep the current ones."""
-        if self._tls_source is None:
-            return
         try:
-            self._load_certificates(self._tls_source)
+            self._load_certificates()
         except (CertificateError, ApiError) as error:
             log.exception("failed to reload the provider's certificates; keeping the current ones", error=str(error))
-
-    def _certificate_source(self) -> MutualTlsSource:
-        options = self.options
-        if options.certificate and options.key and options.client_ca:
-            return MutualTlsFiles(options.certificate, options.key, options.client_ca)
-        namespace = options.secrets_namespace
-        return MutualTlsSecrets(
-            self._client, self._clock, namespace, options.service, options.hosts, client_name=CLIENT_NAME
-        )

@@ -232,7 +232,7 @@ class ShutdownRecord(RecordWithDefaults):
         window_start = past[-1] - timedelta(seconds=settings.flapping_window)
         if sum(at > window_start for at in past) < settings.flapping_limit:
             return None
-        until = past[-1] + timedelta(seconds=settings.flapping_pause)
+        until = past[-1] + timedelta(seconds=settings.shutdown_pause)
         return until if now < until else None
 
 

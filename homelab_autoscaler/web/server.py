@@ -54,13 +54,11 @@ class Exposure:
 
     Attributes:
         namespace: The operator's namespace, which has the Service and Secret `homelab-autoscaler-web-ui`.
-        hosts: Additional DNS names or IP addresses for the certificate.
         plaintext: Serve HTTP, for a reverse proxy that terminates TLS.
         proxy: Set if a forward-auth proxy authenticates the users.
     """
 
     namespace: str
-    hosts: Sequence[str] = ()
     plaintext: bool = False
     proxy: ProxyOptions | None = None
 
@@ -132,7 +130,7 @@ def serve_web_ui(
 
 def _add_certificates(manager: Manager, exposure: Exposure) -> ManagedCertificates:
     service = f"{WEB_UI_SERVICE}.{exposure.namespace}"
-    names = (f"{service}.svc", f"{service}.svc.cluster.local", service, WEB_UI_SERVICE, *_LOOPBACK, *exposure.hosts)
+    names = (f"{service}.svc", f"{service}.svc.cluster.local", service, WEB_UI_SERVICE, *_LOOPBACK)
     options = ManagedCertificatesOptions(namespace=exposure.namespace, secret=WEB_UI_SERVICE, names=names)
     certificates = ManagedCertificates(manager.client, manager.clock, options, manager.metrics)
     certificates.ensure()

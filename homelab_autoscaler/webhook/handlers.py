@@ -48,8 +48,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 
-WEBHOOK_CONFIGURATION_NAME: Final = "homelab-autoscaler"
-"""Name of the ValidatingWebhookConfiguration."""
 PATH_CLAIMS: Final = "/validate-nodeclaims"
 PATH_SLOTS: Final = "/validate-nodes"
 PATH_NODE_TAINTS: Final = "/wait-for-taints"

@@ -45,7 +45,7 @@ def argo(world, tmp_path_factory):
         world.shell(f"kubectl -n {POOLS_NAMESPACE} create secret generic redfish {login}")
         (container,) = world.client.get(Deployment, MANAGER, OPERATOR_NAMESPACE).spec.template.spec.containers
         flags = [flag for flag in container.args[1:] if "-address=" not in flag]
-        with world.manager(*flags, f"--time-factor={world.timings.factor}", "--retry-period=2"):
+        with world.manager(*flags, f"--time-factor={world.timings.factor}"):
             yield argo
 
 

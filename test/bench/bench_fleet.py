@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 
 import grpc
 from observed.cluster import (
-    GRPC_FLAGS,
     POOL_NAMESPACE,
     ObservedCluster,
     build_slot,
@@ -87,7 +86,7 @@ class FleetBenchmark(ObservedCluster):
     def start(self) -> None:
         """Start the control plane and the operator, and wait until the running machines are adopted."""
         self._create_fleet()
-        self.start_manager(*GRPC_FLAGS)
+        self.start_manager("--metrics-address=")
         until(self._settled, max(600, self.size), every=0.5)
         self.until_quiet()
 

@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from observed.cluster import GRPC_FLAGS, POOL_NAMESPACE, build_slot, real_cluster, until
+from observed.cluster import POOL_NAMESPACE, build_slot, real_cluster, until
 from observed.table import BRIEF, percentile, report
 
 from homelab_api import names
@@ -48,7 +48,7 @@ def start(cluster: ObservedCluster) -> None:
         cluster.client.create_json(Group, group, POOL_NAMESPACE)
         for number in range(PODS):
             cluster.client.create_json(Node, build_slot(f"{name}-{number}", name), POOL_NAMESPACE)
-    cluster.start_manager(*GRPC_FLAGS)
+    cluster.start_manager("--metrics-address=")
     config = {"address": f"127.0.0.1:{cluster.ports['grpc']}"}
     for key, entry in (("cert", "tls.crt"), ("key", "tls.key"), ("cacert", "ca.crt")):
         config[key] = str(cluster.directory / entry)

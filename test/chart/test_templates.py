@@ -308,7 +308,7 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         ("webUI.plaintext=true", "Set webUI.enabled=true"),
         ("webUI.enabled=true,webUI.ingress.enabled=true", "webUI.ingress.host is empty"),
         ("webUI.ingress.host=https://machines.lan", "ingress/host"),
-        ("webUI.forwardAuth.namePrefix=system:", "namePrefix"),
+        ("webUI.forwardAuth.namePrefix=web", "namePrefix"),
         (HTTP_ROUTE, "parentRefs is empty"),
         (f"{HTTP_ROUTE},{GATEWAY}", "or set webUI.plaintext=true"),
         (f"{HTTP_ROUTE},{GATEWAY},webUI.plaintext=true,webUI.httpRoute.caConfigMap=ca", "Remove one of the two"),
@@ -364,7 +364,6 @@ def test_prometheus_servers_become_flags_and_their_secrets_are_mounted(render):
     assert [flag for flag in container["args"] if flag.startswith("--prometheus")] == [
         "--prometheus-server=a=http://a:9090",
         "--prometheus-server=b=https://b/prometheus",
-        "--prometheus-credentials=/etc/prometheus-servers",
     ]
     (mount,) = (entry for entry in container["volumeMounts"] if "prometheus" in entry["name"])
     assert mount["mountPath"] == "/etc/prometheus-servers/b"

@@ -64,8 +64,6 @@ class LocalCluster:
             f"--kubeconfig={self.place['kubeconfig']}",
             "--namespace=default",
             "--lease-duration=60s",
-            "--renew-deadline=40s",
-            "--retry-period=300ms",
             "--grpc-address=",
             "--health-address=",
             "--metrics-address=",

@@ -108,7 +108,8 @@ def test_password_that_a_device_echoes_is_shown_nowhere(bare_sandbox, tmp_path):
         slot["spec"]["power"] = {"startup": {"plug": settings}, "shutdown": {"plug": settings}}
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "device"}, "stringData": plug.secrets}
         lab.apply(secret, pool.group(1, 1), slot)
-        lab.start_manager("--max-attempts=1", f"--notify-url={receiver.url}", f"--web-address=127.0.0.1:{port}")
+        (tmp_path / "url").write_text(receiver.url)
+        lab.start_manager("--max-attempts=1", f"--notify-url-file={tmp_path}/url", f"--web-address=127.0.0.1:{port}")
         lab.until_phase("rack-1", "off")
         lab.cli("claim", "rack-1")
         outputs = {"notification": receiver.next().body.decode()}

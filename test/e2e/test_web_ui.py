@@ -14,10 +14,8 @@ def test_leader_and_standby_on_one_host_both_show_startup(lab, wait_until):
         return f"http://{address[1]}"
 
     leader = origin(lab.children.named("manager"))
-    # Give the standby a separate, held Lease so that it cannot replace a slow leader.
-    held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
-    lab.apply({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "held"}, "spec": held})
-    standby = origin(lab.children.start("standby", lab.manager_arguments("--lease-name=held", "--lease-duration=1h")))
+    wait_until(lambda: read_url(f"{leader}/api/v1/summary")["leading"])
+    standby = origin(lab.children.start("standby", lab.manager_arguments("--lease-duration=1h")))
     with open_url(f"{standby}/dashboard/stream") as stream:
         lab.cli("claim", "rack-1")
         assert any(b"status Ready" in line for line in stream)

@@ -246,7 +246,7 @@ def identifier(data):
     text = text_of(data)
     parse_claim_provider_id(text)
     list(PodPolicy(images=("*a*b*c*[0-9]*z",)).violations(make.slot(spec={"startupPodSpec": {"image": text}})))
-    NotificationReceiver(text, next(iter(NotificationFormat)))
+    NotificationReceiver(lambda: text, next(iter(NotificationFormat)))
 
 
 def regular_expressions(data):

@@ -88,14 +88,13 @@ def job_environment(driver, settings, action):
     return {ENV_REQUEST: power_request.to_json(), ENV_UNSUSPEND_TOKEN: "lease/1/claim", ENV_MESSAGE_PATH: "/dev/null"}
 
 
-def start_manager(program, world, *flags):
+def start_manager(program, world):
     kubeconfig = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout
     command = [
         *("homelab-autoscaler", "manager", "--namespace=homelab-pools", "--metrics-address=", "--health-address="),
         f"--kubeconfig={program.write_file('kubeconfig', kubeconfig)}",
         f"--webhook-address=127.0.0.1:{world.webhook_port}",
         f"--grpc-address=127.0.0.1:{world.grpc_port}",
-        *flags,
     ]
     return program.process(command, {"POD_NAME": MANAGER_POD, "POD_NAMESPACE": OPERATOR_NAMESPACE})
 
@@ -199,7 +198,7 @@ def test_operator_and_jobs_in_containers_complete_a_power_cycle(container, tmp_p
         power = {"redfish": {"address": world.bmc_url, "system": "mini", "secretName": "redfish"}}
         world.add_hardware("mini")
         pool.create_slot("mini", "node-mini", startupPodSpec=None, shutdownPodSpec=None, power=power)
-        with start_manager(container, world, "--job-priority-class=homelab-autoscaler-job") as manager:
+        with start_manager(container, world) as manager:
             pool.until("the operator has started", lambda: pool.slot("mini").status.phase, 300)
             claim = pool.create_claim("mini")
             pool.until("the machine is ready", lambda: pool.phase(claim) == "ready", 300)

@@ -23,7 +23,7 @@ from runtime_helpers import eventually
 from homelab_api.v2alpha1 import Node, SlotPhase
 from homelab_autoscaler.cli.connection import connected
 from homelab_simulation.demo import pool
-from homelab_simulation.demo.scenarios.base import LEASE_NAME, OPERATOR_NAMESPACE
+from homelab_simulation.demo.scenarios.base import OPERATOR_NAMESPACE
 from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.monitoring, pytest.mark.timeout(600)]
@@ -91,14 +91,13 @@ def start_standby(directory, kubeconfig, port):
     flags = [
         f"--kubeconfig={kubeconfig}",
         f"--namespace={pool.NAMESPACE}",
-        f"--own-namespace={OPERATOR_NAMESPACE}",
-        f"--lease-name={LEASE_NAME}",
         f"--metrics-address=127.0.0.1:{port}",
         "--health-address=",
         "--grpc-address=",
         "--web-address=",
     ]
-    return ServerProcess([*COMMAND, "manager", *flags], directory / "standby.log", tcp_ready(port))
+    command = ["env", f"POD_NAMESPACE={OPERATOR_NAMESPACE}", *COMMAND, "manager", *flags]
+    return ServerProcess(command, directory / "standby.log", tcp_ready(port))
 
 
 @pytest.fixture(scope="module")

@@ -14,7 +14,7 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.controllers.setup import register_informers
-from homelab_autoscaler.provider.server import ProviderOptions, ProviderServer
+from homelab_autoscaler.provider.server import SERVICE, ProviderOptions, ProviderServer
 from homelab_autoscaler.runtime.cache import Cache
 from homelab_autoscaler.runtime.client import Client
 from homelab_autoscaler.runtime.client.config import load_config
@@ -76,7 +76,7 @@ class ProviderCluster:
         try:
             assert cache.wait_for_sync(stop, 90)
             assert server.wait_serving(90)
-            secret = self.admin.get(Secret, f"{options.service}-client", self.system)
+            secret = self.admin.get(Secret, f"{SERVICE}-client", self.system)
             credentials = grpc.ssl_channel_credentials(
                 secret.decode_entry("ca.crt"), secret.decode_entry("tls.key"), secret.decode_entry("tls.crt")
             )

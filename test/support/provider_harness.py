@@ -12,7 +12,7 @@ import grpc
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_autoscaler.controllers.setup import register_informers
-from homelab_autoscaler.provider.server import ProviderOptions, ProviderServer
+from homelab_autoscaler.provider.server import SERVICE, ProviderOptions, ProviderServer
 from homelab_autoscaler.runtime.cache.store import Lister, Store, object_key
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.stop import StopSignal
@@ -85,13 +85,11 @@ class RunningProvider:
 
     def channel(self) -> grpc.Channel:
         """Open a channel as Cluster Autoscaler does, with the client Secret's certificate unless TLS is off."""
-        if self.server.options.plaintext:
-            return grpc.insecure_channel(self.address)
         return grpc.secure_channel(self.address, self.credentials())
 
     def credentials(self, *, role: str = "client") -> grpc.ChannelCredentials:
         """Return credentials from the Secret of a role: `client` or `server`."""
-        secret = self.store.get(Secret, f"{self.server.options.service}-{role}", NAMESPACE)
+        secret = self.store.get(Secret, f"{SERVICE}-{role}", NAMESPACE)
         return grpc.ssl_channel_credentials(
             secret.decode_entry("ca.crt"), secret.decode_entry("tls.key"), secret.decode_entry("tls.crt")
         )

@@ -272,7 +272,7 @@ class MinimalPodSpec(ContainerSpec):
     service_account: NameOrEmpty | None = None
     """ServiceAccount of the pod. It only gets a token if the operator's `--allowed-service-account` flag names it."""
     priority_class_name: NameOrEmpty | None = None
-    """PriorityClass of the pod, except `system-node-critical`. Defaults to the operator's `--job-priority-class`."""
+    """PriorityClass of the pod, except `system-node-critical`. Defaults to `homelab-autoscaler-job`."""
     ttl_seconds_after_finished: Annotated[int, Bounds(maximum=2**31 - 1)] = MIN_JOB_TTL
     """Seconds to keep the finished Job. It is kept for at least 600 seconds, so that its result is not lost."""
     timeout_seconds: Annotated[int, Bounds(minimum=1, maximum=86400)] = 300

@@ -27,10 +27,9 @@ spec:
   - name: uses-host-network
     expression: has(object.spec.hostNetwork) && object.spec.hostNetwork
   validations:
-  - expression: params.spec.template.spec.containers.exists(c, c.name == 'manager' && (c.image == object.spec.containers[0].image
-      || has(c.args) && c.args.exists(flag, flag == '--driver-image=' + object.spec.containers[0].image)))
+  - expression: params.spec.template.spec.containers.exists(c, c.name == 'manager' && c.image == object.spec.containers[0].image)
     message: only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must use the image of the
-      operator's Deployment or of its --driver-image flag
+      operator's Deployment
     reason: Forbidden
   paramKind:
     apiVersion: apps/v1

@@ -22,12 +22,6 @@ patches:
         path: /spec/template/spec/containers/0/args/-
         value: --web-groups-header=Remote-Groups
       - op: add
-        path: /spec/template/spec/containers/0/args/-
-        value: --web-groups-separator=,
-      - op: add
-        path: /spec/template/spec/containers/0/args/-
-        value: "--web-name-prefix=web:"
-      - op: add
         path: /spec/template/spec/containers/0/volumeMounts/-
         value: {name: web-proxy, mountPath: /etc/web-proxy, readOnly: true}
       - op: add

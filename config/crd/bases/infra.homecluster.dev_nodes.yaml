@@ -4284,8 +4284,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, with a letter or digit at each end'''
                   priorityClassName:
-                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to the operator's
-                      `--job-priority-class`.
+                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to `homelab-autoscaler-job`.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -4662,8 +4661,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, with a letter or digit at each end'''
                   priorityClassName:
-                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to the operator's
-                      `--job-priority-class`.
+                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to `homelab-autoscaler-job`.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -5040,8 +5038,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, with a letter or digit at each end'''
                   priorityClassName:
-                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to the operator's
-                      `--job-priority-class`.
+                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to `homelab-autoscaler-job`.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:

@@ -16,7 +16,7 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import CommandError, warn
-from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
+from homelab_autoscaler.cli.logs import LogLevel, configure_logs
 from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP, bind_web_ui
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
@@ -49,7 +49,7 @@ def dashboard(
         # Serve the web UI and print its URL
         homelab-autoscaler dashboard
     """
-    configure_logs(LogLevel.WARNING, LogFormat.AUTO)
+    configure_logs(LogLevel.WARNING)
     settings = read_settings(flag_values={})
     stop = StopSignal()
     if address:
@@ -72,7 +72,7 @@ def dashboard(
             if source.cache.wait_for_sync(stop, _CACHE_SYNC_TIMEOUT):
                 scope = f"namespace {pools_namespace}" if pools_namespace else "all namespaces"
                 typer.echo(f"Serving the web UI for {scope} at http://{bound_address}{auth.start_path}")
-                configure_logs(LogLevel.INFO, LogFormat.AUTO)  # Show the actions, but not the details of the start.
+                configure_logs(LogLevel.INFO)  # Show the actions, but not the details of the start.
                 server.run(stop)
             elif not stop.is_set():
                 missing = ", ".join(source.cache.unsynced())

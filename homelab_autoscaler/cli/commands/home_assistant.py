@@ -22,7 +22,7 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import CommandError, MissingLibraryError, UsageError
-from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
+from homelab_autoscaler.cli.logs import LogLevel, configure_logs
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.controllers.transforms import trim_node
@@ -115,7 +115,7 @@ def home_assistant(
     duration = _parse_freeze_duration(freeze_duration)
     if health_address:
         check_free("--health-address", health_address)
-    configure_logs(log_level, LogFormat.AUTO)
+    configure_logs(log_level)
     settings = read_settings(flag_values={})
     with open_cluster(kubeconfig, context, namespace, all_namespaces) as cluster:
         cache = _create_cache(cluster)

@@ -15,11 +15,13 @@ if TYPE_CHECKING:
 
 URL_PATTERN: Final = r"https?://([-A-Za-z0-9_.]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?(/[-A-Za-z0-9_.~:%/]*)?"
 """A server's address, without user, password or query."""
+CREDENTIALS_DIR: Final = "/etc/prometheus-servers"
+"""Has a directory for each server, with its ca.crt, and its token or username and password."""
 _SERVER: Final = re.compile(f"(?P<name>[a-z0-9]([-a-z0-9]*[a-z0-9])?)=(?P<url>{URL_PATTERN})")
 
 
-def parse_prometheus_servers(flags: Sequence[str], credentials_dir: str) -> dict[str, PrometheusServer]:
-    """Return the servers by name, from the values of `--prometheus-server` and `--prometheus-credentials`.
+def parse_prometheus_servers(flags: Sequence[str]) -> dict[str, PrometheusServer]:
+    """Return the servers by name, from the values of `--prometheus-server`.
 
     Raises:
         UsageError: A value is invalid, or a name is used twice.
@@ -40,5 +42,5 @@ def parse_prometheus_servers(flags: Sequence[str], credentials_dir: str) -> dict
         name = match["name"]
         if name in servers:
             raise UsageError(f'--prometheus-server: the name "{name}" is used twice. Give each server its own name')
-        servers[name] = PrometheusServer(name, match["url"], Path(credentials_dir, name) if credentials_dir else None)
+        servers[name] = PrometheusServer(name, match["url"], Path(CREDENTIALS_DIR, name))
     return servers

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
@@ -13,15 +14,19 @@ from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
 from homelab_autoscaler import package_version
 from homelab_autoscaler.cli.connection import check_cluster, cluster_config, parse_autoscaler_flag
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.manager.notifications import NotificationFlags, add_notifications
+from homelab_autoscaler.cli.manager.notifications import add_notifications
 from homelab_autoscaler.cli.manager.preflight import CrdVersionChecker, wait_for_api_server
 from homelab_autoscaler.cli.manager.web import WebFlags, add_web_ui
-from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, fetch_own_service_account
+from homelab_autoscaler.cli.manager.webhook import (
+    WebhookFlags,
+    add_webhook,
+    fetch_own_service_account,
+    protect_operator,
+)
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
-from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.setup import setup_controllers
-from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF, Trigger
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.monitoring.setup import add_machine_metrics
 from homelab_autoscaler.notifications.certificate_expiry import CertificateExpiryMonitor
@@ -43,69 +48,39 @@ from homelab_autoscaler.ups.poller import NutPoller
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
+    from homelab_autoscaler.controllers.dependencies import ControllerOptions
+    from homelab_autoscaler.notifications.notification import NotificationFormat
     from homelab_autoscaler.runtime import ClientConfig
-    from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.ups.nut import AllowedServer
 
 log = structlog.get_logger("homelab_autoscaler.manager")
 
 _DEFAULT_DRIVER_IMAGE = "homelab-autoscaler"
-"""The image for power driver Jobs if no flag sets one and the operator's own image is unknown."""
-
-
-@dataclass(frozen=True, slots=True)
-class ElectionFlags:
-    """The leader election flags. `name` names the Lease. Durations are text, for example `15` (seconds) or `1m`."""
-
-    name: str
-    lease_duration: str
-    renew_deadline: str
-    retry_period: str
-
-
-@dataclass(frozen=True, slots=True)
-class PortFlags:
-    """The flags of the manager's servers. An empty address disables a server."""
-
-    health: str
-    metrics: str
-    grpc: str
-    grpc_service: str
-    grpc_hosts: tuple[str, ...] = ()
-    grpc_plaintext: bool = False
-    grpc_certificate: str | None = None
-    grpc_key: str | None = None
-    grpc_client_ca: str | None = None
-    web_ui: WebFlags = field(default_factory=WebFlags)
+"""The image for power driver Jobs if the operator's own image is unknown."""
+JOB_PRIORITY_CLASS = "homelab-autoscaler-job"
+"""The PriorityClass of Jobs. It is installed with the operator's Deployment, so it is not used outside a pod."""
 
 
 @dataclass(frozen=True, slots=True)
 class ManagerFlags:
-    """The flags of `homelab-autoscaler manager`. See its `--help` for their meaning."""
+    """The flags of `manager`. See its `--help` for their meaning. An empty address disables a server."""
 
     kubeconfig: str | None
     context: str | None
     namespace: str | None
     all_namespaces: bool
-    own_namespace: str | None
-    election: ElectionFlags | None
-    ports: PortFlags
+    lease_duration: str
+    health_address: str
+    metrics_address: str
+    grpc_address: str
+    web_ui: WebFlags
     webhook: WebhookFlags
-    job_service_account: str
-    job_priority_class: str
-    driver_image: str
-    own_node: str
-    workers: int
-    cluster_api: bool
+    controllers: ControllerOptions
+    notify_url_file: str
+    notify_format: NotificationFormat
     time_factor: float
-    workload_clusters: bool = False
-    allow_control_plane: bool = False
-    wake_namespaces: tuple[str, ...] = ()
-    wake_priority_cutoff: int = DEFAULT_PRIORITY_CUTOFF
     autoscaler: str = ""
-    notifications: NotificationFlags = field(default_factory=NotificationFlags)
-    prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
     ups_servers: Sequence[AllowedServer] = ()
     settings: Mapping[str, str | None] = field(default_factory=dict)
 
@@ -132,11 +107,13 @@ def run_operator(flags: ManagerFlags) -> None:
             failed.
     """
     settings = read_settings(flags.settings, flags.time_factor)
-    _check_wake_namespaces(flags.wake_namespaces)
+    _check_wake_namespaces(flags.controllers.wake_trigger.namespaces)
+    if os.environ.get("NOTIFY_URL"):
+        raise UsageError("unknown environment variable NOTIFY_URL. Unset it, and use --notify-url-file")
     config = cluster_config(flags.kubeconfig, flags.context)
     default_namespace = config.namespace or "default"
     pools_namespace = None if flags.all_namespaces else (flags.namespace or default_namespace)
-    own_namespace = flags.own_namespace or pools_namespace or default_namespace
+    own_namespace = os.environ.get("POD_NAMESPACE") or pools_namespace or default_namespace
     options = _manager_options(flags, config, own_namespace)
     for flag, address in _listen_addresses(flags).items():
         check_free(flag, address)
@@ -182,52 +159,42 @@ def _build_manager(
     operator's Lease and Secrets.
     """
     manager = Manager(options)
-    provider = _build_provider(flags, manager, settings, pools_namespace, own_namespace) if flags.ports.grpc else None
+    provider = _build_provider(flags, manager, settings, pools_namespace, own_namespace) if flags.grpc_address else None
     # The label lets the gRPC Service select the leader's pod. Its object also knows the operator's own pod and image.
     leader_label = provider.leader_label if provider else LeaderLabel.from_environment(manager.client)
     job_options = JobOptions(
-        service_account=flags.job_service_account,
-        priority_class=flags.job_priority_class,
-        token_accounts=flags.webhook.service_accounts,
-        driver_image=lambda: flags.driver_image or leader_label.image or _DEFAULT_DRIVER_IMAGE,
-        image_node=flags.own_node,
+        priority_class=JOB_PRIORITY_CLASS if leader_label.pod else "",
+        token_accounts=flags.controllers.pod_policy.service_accounts or (),
+        driver_image=lambda: leader_label.image or _DEFAULT_DRIVER_IMAGE,
+        image_node=os.environ.get("NODE_NAME", ""),
     )
-    pod_policy = flags.webhook.pod_policy(fetch_own_service_account(manager.client), flags.ports.grpc_service)
     ups_poller = NutPoller(flags.ups_servers, settings.ups_poll)
     manager.add(ups_poller)
-    controller_options = ControllerOptions(
+    controller_options = replace(
+        flags.controllers,
         namespace=pools_namespace,
         jobs=job_options,
-        pod_policy=pod_policy,
-        own_node=flags.own_node,
+        pod_policy=protect_operator(flags.controllers.pod_policy, fetch_own_service_account(manager.client)),
+        own_node=job_options.image_node,
         own_pod=leader_label.pod,
-        allowed_nodes=flags.webhook.nodes,
-        allow_control_plane=flags.allow_control_plane,
-        wake_trigger=Trigger(flags.wake_namespaces, flags.wake_priority_cutoff),
-        workers=flags.workers,
-        cluster_api=flags.cluster_api,
-        prometheus_servers=flags.prometheus_servers,
         prober=NetworkProber(flags.webhook.probes),
         ups_reader=ups_poller,
-        workload_clusters=flags.workload_clusters,
         startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
         autoscaler_calls=provider.call_tracker if provider else None,
     )
     controllers = setup_controllers(manager, settings, controller_options)
-    if flags.ports.metrics:
+    if flags.metrics_address:
         add_machine_metrics(manager, pools_namespace, controllers.nodes_without_agent)
-    add_notifications(manager, flags.notifications)
+    add_notifications(manager, flags.notify_url_file, flags.notify_format)
     expiry_monitor = CertificateExpiryMonitor(
         manager.cache.lister(Group), manager.recorder, manager.clock, flags.time_factor
     )
     manager.add(expiry_monitor)
     if flags.webhook.address:
-        certificates = add_webhook(
-            manager, flags.webhook, pod_policy, pools_namespace, own_namespace, cluster_api=flags.cluster_api
-        )
+        certificates = add_webhook(manager, flags.webhook, controller_options, own_namespace)
         expiry_monitor.add("the validating webhook", certificates.expiry)
-    if flags.ports.web_ui.address != "":  # None selects the default address.
-        web_server = add_web_ui(manager, settings, flags.ports.web_ui, own_namespace)
+    if flags.web_ui.address != "":  # None selects the default address.
+        web_server = add_web_ui(manager, settings, flags.web_ui, own_namespace)
         expiry_monitor.add("the web UI", web_server.expiry)
     # After a container restart, the pod may still have the leader label although this process is not the leader.
     leader_label.clear()
@@ -241,16 +208,9 @@ def _build_manager(
 def _build_provider(
     flags: ManagerFlags, manager: Manager, settings: Settings, pools_namespace: str | None, own_namespace: str
 ) -> ProviderServer:
-    ports = flags.ports
     options = ProviderOptions(
-        address=ports.grpc,
-        plaintext=ports.grpc_plaintext,
-        service=ports.grpc_service,
+        address=flags.grpc_address,
         secrets_namespace=own_namespace,
-        hosts=ports.grpc_hosts,
-        certificate=ports.grpc_certificate,
-        key=ports.grpc_key,
-        client_ca=ports.grpc_client_ca,
     )
     return ProviderServer(
         manager.client,
@@ -277,36 +237,28 @@ def _startup_taint_check(autoscaler_flag: str, manager: Manager, settings: Setti
 
 
 def _manager_options(flags: ManagerFlags, config: ClientConfig, own_namespace: str) -> ManagerOptions:
+    duration = parse_seconds("--lease-duration", flags.lease_duration)
+    if duration < 1:
+        raise UsageError(f'--lease-duration: "{flags.lease_duration}" is too short. Use at least 1s')
+    election = LeaderElectionOptions(
+        LEADER_LEASE, own_namespace, duration, renew_deadline=duration * 2 / 3, retry_period=min(2, duration * 2 / 15)
+    )
     return ManagerOptions(
         config=config,
         clock=ServerClock(),
-        leader_election=_election_options(flags.election, own_namespace) if flags.election else None,
-        health_address=flags.ports.health or None,
-        metrics_address=flags.ports.metrics or None,
+        leader_election=election,
+        health_address=flags.health_address or None,
+        metrics_address=flags.metrics_address or None,
     )
 
 
 def _listen_addresses(flags: ManagerFlags) -> dict[str, str]:
     """Return the address of each enabled server, keyed by its flag."""
-    ports = flags.ports
     addresses = {
-        "--health-address": ports.health,
-        "--metrics-address": ports.metrics,
-        "--web-address": ports.web_ui.address,
-        "--grpc-address": ports.grpc,
+        "--health-address": flags.health_address,
+        "--metrics-address": flags.metrics_address,
+        "--web-address": flags.web_ui.address,
+        "--grpc-address": flags.grpc_address,
         "--webhook-address": flags.webhook.address,
     }
     return {flag: address for flag, address in addresses.items() if address}
-
-
-def _election_options(flags: ElectionFlags, own_namespace: str) -> LeaderElectionOptions:
-    try:
-        return LeaderElectionOptions(
-            name=flags.name,
-            namespace=own_namespace,
-            lease_duration=parse_seconds("--lease-duration", flags.lease_duration),
-            renew_deadline=parse_seconds("--renew-deadline", flags.renew_deadline),
-            retry_period=parse_seconds("--retry-period", flags.retry_period),
-        )
-    except ValueError as error:
-        raise UsageError(str(error)) from error

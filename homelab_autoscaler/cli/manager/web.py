@@ -38,14 +38,11 @@ class WebFlags:
     """The web UI's flags. An empty address disables it, and None selects the default address."""
 
     address: str | None = None
-    hosts: tuple[str, ...] = ()
     plaintext: bool = False
     proxy: ProxyOptions | None = None
 
 
-def parse_proxy_flags(
-    secret_file: str, user_header: str, groups_header: str, groups_separator: str, prefix: str
-) -> ProxyOptions | None:
+def parse_proxy_flags(secret_file: str, user_header: str, groups_header: str) -> ProxyOptions | None:
     """Return the options for a forward-auth proxy, or None if `secret_file` is empty.
 
     Raises:
@@ -56,11 +53,10 @@ def parse_proxy_flags(
     for flag, value, pattern, example in (
         ("--web-user-header", user_header, HEADER_PATTERN, "Remote-User"),
         ("--web-groups-header", groups_header, f"({HEADER_PATTERN})?", "Remote-Groups"),
-        ("--web-groups-separator", groups_separator, ".", ","),
     ):
         if not re.fullmatch(pattern, value):
             raise UsageError(f'{flag}: "{value}" is invalid. Use for example "{example}"')
-    options = ProxyOptions(Path(secret_file), user_header, groups_header, groups_separator, prefix)
+    options = ProxyOptions(Path(secret_file), user_header, groups_header)
     try:
         options.read_secret()
     except ValueError as error:  # The operator must keep managing machines, and the Secret may be created later.
@@ -90,7 +86,7 @@ def add_web_ui(manager: Manager, settings: Settings, flags: WebFlags, own_namesp
     )
     manager.recorder.on_event(events.record)
     routes = WebUI(source).routes
-    exposure = Exposure(own_namespace, flags.hosts, flags.plaintext, flags.proxy)
+    exposure = Exposure(own_namespace, flags.plaintext, flags.proxy)
     server, bound_address = bind_web_ui(
         flag="--web-address",
         address=flags.address,

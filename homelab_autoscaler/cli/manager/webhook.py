@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import structlog
 
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.install.permissions import (
+    CERTIFICATE_SECRETS,
+    WEB_UI_SERVICE,
+    WEBHOOK_CONFIGURATION,
+    WEBHOOK_SERVICE,
+)
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.certs import read_ca_file
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
+from homelab_autoscaler.runtime.http import parse_address
 from homelab_autoscaler.runtime.webhook import (
     CertificateError,
     ManagedCertificates,
@@ -21,79 +27,46 @@ from homelab_autoscaler.runtime.webhook import (
     WebhookServer,
 )
 from homelab_autoscaler.slot.allowed_probes import AllowedProbes
-from homelab_autoscaler.slot.pod_policy import PodPolicy
-from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME, build_handlers
+from homelab_autoscaler.webhook.handlers import build_handlers
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from homelab_autoscaler.controllers.dependencies import ControllerOptions
     from homelab_autoscaler.runtime import Client, Manager
+    from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 log = structlog.get_logger("homelab_autoscaler.manager")
 
 
 @dataclass(frozen=True, slots=True)
 class WebhookFlags:
-    """The command-line flags for the webhook and for the policy that limits a slot's pods.
+    """The command-line flags for the webhook.
 
     Attributes:
         address: The listen address. If it is "", the webhook is disabled and only the controllers enforce the policy.
         cert_dir: The directory of a mounted certificate, or None to let the operator issue its own.
         client_ca: A PEM file with the CA of the API server's client certificate, or None to answer every client.
-        service: The name of the webhook's Service, and of the Secret that holds its certificate.
-        hosts: Additional DNS names and IP addresses for a certificate that the operator issues.
-        configuration: The name of the ValidatingWebhookConfiguration.
-        images: Glob patterns of the images that a slot's pods may use. Empty allows all.
-        secrets: The same for Secrets.
-        service_accounts: The same for ServiceAccounts.
-        nodes: Glob patterns of the nodes that slots may name. Empty allows all.
         probes: The hosts that slots may probe.
-        wake_on_lan: Whether Jobs may use the host network, which Wake-on-LAN requires.
     """
 
-    address: str = ""
-    cert_dir: str | None = None
-    client_ca: str | None = None
-    service: str = "homelab-autoscaler-webhook"
-    hosts: tuple[str, ...] = ()
-    configuration: str = WEBHOOK_CONFIGURATION_NAME
-    images: tuple[str, ...] = ()
-    secrets: tuple[str, ...] = ()
-    service_accounts: tuple[str, ...] = ()
-    nodes: tuple[str, ...] = ()
-    probes: AllowedProbes = field(default_factory=AllowedProbes)
-    wake_on_lan: bool = False
+    address: str
+    cert_dir: str | None
+    client_ca: str | None
+    probes: AllowedProbes
 
-    def pod_policy(self, own_account: str | None, grpc_service: str) -> PodPolicy:
-        """Return the policy that limits the images, Secrets and ServiceAccounts that a slot's pods may use.
 
-        The operator's own Secrets and ServiceAccount are always forbidden, regardless of the flags.
-
-        Args:
-            own_account: The operator's ServiceAccount, or None if it runs with a user's credentials.
-            grpc_service: The name of the provider's Service, which is also the prefix of the provider's Secrets.
-        """
-        return PodPolicy(
-            forbidden_service_accounts=frozenset({own_account} if own_account else ()),
-            forbidden_secrets=frozenset(
-                {
-                    self.service,
-                    WEB_UI_SERVICE,
-                    _NOTIFY_SECRET,
-                    *(f"{grpc_service}-{suffix}" for suffix in PROVIDER_SECRET_SUFFIXES),
-                }
-            ),
-            service_accounts=self.service_accounts or None,
-            secrets=self.secrets or None,
-            images=self.images or None,
-            allow_wake_on_lan=self.wake_on_lan,
-        )
+def protect_operator(policy: PodPolicy, own_account: str | None) -> PodPolicy:
+    """Return a policy that also forbids the operator's Secrets and its ServiceAccount, if it runs with one."""
+    return replace(
+        policy,
+        forbidden_service_accounts=frozenset({own_account} if own_account else ()),
+        forbidden_secrets=frozenset({*CERTIFICATE_SECRETS, WEB_UI_SERVICE, _NOTIFY_SECRET}),
+    )
 
 
 _NOTIFY_SECRET = "homelab-autoscaler-notify"  # noqa: S105 - the name of a Secret, not its value
 """The Secret that the operator mounts for sending notifications."""
-PROVIDER_SECRET_SUFFIXES = ("ca", "server", "client")
-"""Name suffixes of the Secrets that hold the gRPC provider's certificates."""
 
 
 def parse_allowed_probes(flags: Sequence[str]) -> AllowedProbes:
@@ -125,23 +98,15 @@ def fetch_own_service_account(client: Client) -> str | None:
 
 
 def add_webhook(
-    manager: Manager,
-    flags: WebhookFlags,
-    policy: PodPolicy,
-    pools_namespace: str | None,
-    own_namespace: str,
-    *,
-    cluster_api: bool,
+    manager: Manager, flags: WebhookFlags, options: ControllerOptions, own_namespace: str
 ) -> MountedCertificates | ManagedCertificates:
     """Serve the validating webhook on every replica, and return its automatically refreshed certificates.
 
     Args:
         manager: The manager. Its informers must already be registered.
         flags: The listen address and the certificate options.
-        policy: What a slot's pods may use.
-        pools_namespace: The namespace that the operator watches, or None for all.
+        options: The restrictions that the webhook enforces, like the controllers.
         own_namespace: The operator's namespace, which holds the certificate's Secret.
-        cluster_api: Whether the operator follows Cluster API ScheduledMachines.
 
     Raises:
         UsageError: The mounted certificate or the client CA is unusable.
@@ -159,7 +124,12 @@ def add_webhook(
     manager.add(certificates, needs_leader=False)
     server = WebhookServer(flags.address, certificates, manager.clock, manager.metrics)
     handlers_by_path = build_handlers(
-        manager, policy, pools_namespace, flags.nodes, allowed_probes=flags.probes, cluster_api=cluster_api
+        manager,
+        options.pod_policy,
+        options.namespace,
+        options.allowed_nodes,
+        allowed_probes=flags.probes,
+        cluster_api=options.cluster_api,
     )
     for path, handler in handlers_by_path.items():
         server.register(path, handler)
@@ -180,11 +150,11 @@ def _load_mounted_certificates(manager: Manager, flags: WebhookFlags) -> Mounted
 
 
 def _create_managed_certificates(manager: Manager, flags: WebhookFlags, own_namespace: str) -> ManagedCertificates:
-    service = flags.service
+    service, host = WEBHOOK_SERVICE, parse_address(flags.address)[0]
     options = ManagedCertificatesOptions(
         namespace=own_namespace,
         secret=service,
-        names=(f"{service}.{own_namespace}.svc", f"{service}.{own_namespace}", service, *flags.hosts),
-        validating=(flags.configuration,),
+        names=(f"{service}.{own_namespace}.svc", f"{service}.{own_namespace}", service, *([host] if host else [])),
+        validating=(WEBHOOK_CONFIGURATION,),
     )
     return ManagedCertificates(manager.client, manager.clock, options, manager.metrics, client_ca=flags.client_ca)

@@ -221,9 +221,8 @@ def _wake_image_policy(install: InstallNamespaces) -> Policy:
         conditions=_uses_host_network("object.spec"),
         validations=[
             require(
-                f"params.spec.template.spec.containers.exists(c, c.name == 'manager' && (c.image == {image} || "
-                f"has(c.args) && c.args.exists(flag, flag == '--driver-image=' + {image})))",
-                f"{_ONLY_WAKE_PODS} must use the image of the operator's Deployment or of its --driver-image flag",
+                f"params.spec.template.spec.containers.exists(c, c.name == 'manager' && c.image == {image})",
+                f"{_ONLY_WAKE_PODS} must use the image of the operator's Deployment",
             )
         ],
     )

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 _DEFAULT_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
 """Default resources. A pod without any is evicted first and is rejected by a ResourceQuota."""
 _NONROOT_UID: Final = 65532
+JOB_ACCOUNT: Final = "homelab-autoscaler-job"
+"""The default ServiceAccount. It has no permissions and its token is not mounted."""
 BEFORE_CONTAINER: Final = "before"
 _AFTER_CONTAINER: Final = "after"
 _MAX_EXCLUDED_NODES: Final = 256
@@ -49,7 +51,6 @@ class JobOptions:
     """Installation-wide settings for lifecycle Jobs.
 
     Attributes:
-        service_account: The default ServiceAccount. It has no permissions and its token is not mounted.
         token_accounts: Name patterns of the ServiceAccounts whose token may be mounted. Empty by default.
         lans: Returns the LANs that Nodes outside any pool are labelled with, for placing Wake-on-LAN Jobs.
         driver_image: Returns the image with the power drivers. It is the operator's own image, which the operator
@@ -59,7 +60,6 @@ class JobOptions:
             spec can override it.
     """
 
-    service_account: str = "homelab-autoscaler-job"
     priority_class: str = ""
     token_accounts: tuple[str, ...] = ()
     driver_image: Callable[[], str] = lambda: ""
@@ -164,7 +164,7 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
     spec: JsonObject = {
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": 1,
-        "serviceAccountName": pod.service_account or options.service_account,
+        "serviceAccountName": pod.service_account or JOB_ACCOUNT,
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
         "containers": containers,

@@ -60,7 +60,7 @@ def detect_mass_failure(claims: Sequence[NodeClaim], settings: Settings) -> Mass
     """Return the mass failure that a pool's claims indicate, or None."""
     ready = _ready_claims(claims)
     loss_times = _heartbeat_loss_times(ready)
-    threshold = _failure_threshold(ready, settings)
+    threshold = _failure_threshold(ready)
     window = timedelta(seconds=settings.mass_failure_window)
     # Look for `threshold` consecutive losses that all lie within the window.
     for last in range(threshold - 1, len(loss_times)):
@@ -83,7 +83,7 @@ def detect_partial_recovery(claims: Sequence[NodeClaim], settings: Settings) -> 
     """
     ready = _ready_claims(claims)
     loss_times = _heartbeat_loss_times(ready)
-    threshold = _failure_threshold(ready, settings)
+    threshold = _failure_threshold(ready)
     if not loss_times:
         return None
     all_recoveries = (heartbeat_recovered_at(claim) for claim in ready)
@@ -106,9 +106,9 @@ def _heartbeat_loss_times(ready: Sequence[NodeClaim]) -> list[datetime]:
     return sorted(at for at in loss_times if at is not None)
 
 
-def _failure_threshold(ready: Sequence[NodeClaim], settings: Settings) -> int:
-    """Return how many machines must fail together to count as a mass failure."""
-    return max(settings.mass_failure_min, int(len(ready) * settings.mass_failure_fraction) + 1)
+def _failure_threshold(ready: Sequence[NodeClaim]) -> int:
+    """Return how many machines must fail together to count as a mass failure: most of them, and at least three."""
+    return max(3, len(ready) // 2 + 1)
 
 
 def _longest_boot_window(ready: Sequence[NodeClaim], settings: Settings) -> timedelta:

@@ -6,9 +6,7 @@ servers (webhook, web UI), and `mutual` to servers that also authenticate their 
 
 from homelab_autoscaler.runtime.certs.mutual import (
     MutualTlsBundle,
-    MutualTlsFiles,
     MutualTlsSecrets,
-    MutualTlsSource,
     read_ca_file,
 )
 from homelab_autoscaler.runtime.certs.pki import (
@@ -32,9 +30,7 @@ __all__ = [
     "ManagedCertificatesOptions",
     "MountedCertificates",
     "MutualTlsBundle",
-    "MutualTlsFiles",
     "MutualTlsSecrets",
-    "MutualTlsSource",
     "create_ca",
     "issue_client_certificate",
     "issue_server_certificate",

@@ -1,11 +1,10 @@
-"""Certificates for a server that authenticates its clients (mutual TLS), from Secrets or from files."""
+"""Certificates for a server that authenticates its clients (mutual TLS)."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 import structlog
 
@@ -24,6 +23,7 @@ from homelab_autoscaler.runtime.certs.store import SecretStore, read_entry
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from pathlib import Path
 
     from homelab_api.core import Secret
     from homelab_autoscaler.runtime.client import Client
@@ -48,40 +48,6 @@ class MutualTlsBundle:
     server: KeyPair
     client_ca: bytes
     expiry: dict[str, datetime]
-
-
-class MutualTlsSource(Protocol):
-    """Provides the current certificates. The server calls it at startup and then periodically."""
-
-    def load(self) -> MutualTlsBundle:
-        """Return the certificates, after creating or renewing them if necessary.
-
-        Raises:
-            CertificateError: They are unusable.
-            ApiError: The Secrets cannot be read or written.
-        """
-        ...
-
-
-class MutualTlsFiles:
-    """Certificates from PEM files that something else renews, for example cert-manager."""
-
-    def __init__(self, certificate: str, key: str, client_ca: str) -> None:
-        self._certificate = Path(certificate)
-        self._key = Path(key)
-        self._client_ca = Path(client_ca)
-
-    def load(self) -> MutualTlsBundle:
-        """Read and validate the files."""
-        try:
-            server = KeyPair(self._certificate.read_bytes(), self._key.read_bytes())
-        except OSError as error:
-            raise CertificateError(f"cannot read {error.filename}: {error.strerror}") from error
-        try:
-            server.validate()
-        except CertificateError as error:
-            raise CertificateError(f"{self._certificate}, {self._key}: {error}") from error
-        return MutualTlsBundle(server, read_ca_file(self._client_ca), {"server": server.not_after})
 
 
 def read_ca_file(path: Path) -> bytes:
@@ -109,7 +75,6 @@ class MutualTlsSecrets:
         clock: Provides the time for issuing and renewing certificates.
         namespace: Namespace of the Service and the Secrets.
         service: Name of the Service.
-        hosts: Additional DNS names and IP addresses for the server certificate.
         client_name: Common name of the client certificate.
     """
 
@@ -119,7 +84,6 @@ class MutualTlsSecrets:
         clock: Clock,
         namespace: str,
         service: str,
-        hosts: tuple[str, ...] = (),
         *,
         client_name: str,
     ) -> None:
@@ -135,7 +99,6 @@ class MutualTlsSecrets:
             "localhost",
             "127.0.0.1",
             "::1",
-            *hosts,
         )
 
     def load(self) -> MutualTlsBundle:

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 SECRET_HEADER: Final = "X-Homelab-Proxy-Secret"  # noqa: S105 - the name of a header
 STREAM_SECONDS: Final = 300.0
 """A stream ends after this time, because only the proxy can tell whether the user is still signed in."""
+_NAME_PREFIX: Final = "web:"
+"""Is put before the username and each group, so that the proxy cannot name an administrator or `system:masters`."""
 _MIN_SECRET_LENGTH: Final = 32
 _MAX_NAME_LENGTH: Final = 256
 _PADDING: Final = " \t"
@@ -38,15 +40,11 @@ class ProxyOptions:
         secret_file: Holds the value of `SECRET_HEADER`. It is read for each request, so it can be rotated.
         user_header: The header with the username.
         groups_header: The header with the groups, or "" to ignore groups.
-        groups_separator: Separates the groups.
-        prefix: Is put before the username and each group.
     """
 
     secret_file: Path
     user_header: str
     groups_header: str
-    groups_separator: str
-    prefix: str
 
     def read_secret(self) -> str:
         """Return the shared secret.
@@ -114,15 +112,14 @@ class ProxyAuth(Authenticator):
                 f"The proxy must send one username in the header {options.user_header}, and no header twice. Check "
                 "its configuration and the Helm value webUI.forwardAuth.userHeader"
             )
-        groups = [group.strip(_PADDING) for text in group_lists for group in text.split(options.groups_separator)]
-        user, *groups = (options.prefix + name for name in (user, *groups) if name)
+        separator = "|" if options.groups_header.lower() == "x-authentik-groups" else ","
+        groups = [group.strip(_PADDING) for text in group_lists for group in text.split(separator)]
+        user, *groups = (_NAME_PREFIX + name for name in (user, *groups) if name)
         for name in (user, *groups):
-            # Kubernetes reserves this prefix. For example, the group system:masters bypasses RBAC.
-            if name.startswith("system:") or not name.isprintable() or len(name) > _MAX_NAME_LENGTH:
+            if not name.isprintable() or len(name) > _MAX_NAME_LENGTH:
                 raise web.HTTPForbidden(
-                    text=f"The proxy sent the user or group {name[:_MAX_NAME_LENGTH]!a}. A name must be printable, "
-                    f'have at most {_MAX_NAME_LENGTH} characters, and not start with "system:". Rename it in your '
-                    "identity provider.\n"
+                    text=f"The proxy sent the user or group {name[:_MAX_NAME_LENGTH]!a}. A name must be printable and "
+                    f"have at most {_MAX_NAME_LENGTH} characters. Rename it in your identity provider.\n"
                 )
         return {"user": user, "groups": [*groups, "system:authenticated"]}
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from homelab_simulation.demo.processes import ChildProcesses
     from homelab_simulation.demo.screen import Screen
 
-LEASE_FLAGS: Final = ("--lease-duration=3s", "--renew-deadline=2s", "--retry-period=400ms")
+LEASE_FLAGS: Final = ("--lease-duration=3s",)
 """Leader election flags for the manager.
 
 A new manager must wait for the old Lease to expire.

@@ -45,7 +45,6 @@ if TYPE_CHECKING:
 
 _GRPC_SERVICE = "homelab-autoscaler-grpc"
 POOL_NAMESPACE = "default"
-GRPC_FLAGS = ("--grpc-host=127.0.0.1", f"--grpc-service={_GRPC_SERVICE}", "--metrics-address=")
 
 
 def build_slot(machine: str, group: str = pool.GROUP) -> JsonObject:
@@ -145,7 +144,7 @@ class ObservedCluster:
         until(self._synced)
 
     def client_certificate(self) -> Secret:
-        """Return the Secret with which Cluster Autoscaler calls an operator that was started with `GRPC_FLAGS`."""
+        """Return the Secret with which Cluster Autoscaler calls the operator."""
         name = f"{_GRPC_SERVICE}-client"
         until(lambda: any(secret.name == name for secret in self.client.list(Secret, POOL_NAMESPACE).items), every=0.2)
         return self.client.get(Secret, name, POOL_NAMESPACE)

@@ -285,7 +285,7 @@ class TestVolumesAndNodeObject:
 class TestJob:
     @pytest.mark.slow
     def test_too_many_shutdowns_pause_the_next_one(self, cluster):
-        claim = start_machine(cluster, flapping_limit=1, flapping_pause=20.0, power_off_wait=5.0)
+        claim = start_machine(cluster, flapping_limit=1, shutdown_pause=20.0, power_off_wait=5.0)
         cluster.set_power_script("off", "m", commands_sent=0, code=0)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 19)

@@ -16,11 +16,11 @@ from homelab_autoscaler.actions.schedules import parse_extension
 from homelab_autoscaler.actions.times import parse_future_time
 from homelab_autoscaler.cli.app import app
 from homelab_autoscaler.cli.output.status_table import format_age
-from homelab_autoscaler.cli.settings_flags import env_var_name, parse_seconds
+from homelab_autoscaler.cli.settings_flags import env_var_name, parse_seconds, read_settings
 from homelab_autoscaler.home_assistant.commands import Command
 from homelab_autoscaler.home_assistant.devices import Switch
 from homelab_autoscaler.schedule.parser import duration_or_default
-from homelab_autoscaler.settings import Settings, is_duration
+from homelab_autoscaler.settings import CONFIGURABLE, is_duration
 from homelab_autoscaler.slot.annotation_values import read_duration
 from homelab_autoscaler.views.times import format_time_span
 from homelab_autoscaler.web.controls.bodies import ClaimBody
@@ -49,10 +49,10 @@ def test_input_reads_every_form(name):
 
 @pytest.mark.parametrize("text", SECONDS)
 def test_every_setting_reads_every_form(monkeypatch, text):
-    names = [name for name, field in Settings.model_fields.items() if is_duration(field) or DURATION_NAME.search(name)]
+    names = [name for name, field in CONFIGURABLE.items() if is_duration(field) or DURATION_NAME.search(name)]
     for name in names:
         monkeypatch.setenv(env_var_name(name), text)
-    assert set(Settings().model_dump(include=set(names)).values()) == {SECONDS[text]}
+    assert set(read_settings({}).model_dump(include=set(names)).values()) == {SECONDS[text]}
 
 
 @pytest.mark.parametrize("text", ["10m", "2h10m", "3d4h", "14d"])

@@ -17,9 +17,6 @@ def expiring_certificate_flags(folder):
     (folder / "tls.crt").write_bytes(pair.certificate)
     (folder / "tls.key").write_bytes(pair.key)
     return [
-        f"--grpc-certificate={folder}/tls.crt",
-        f"--grpc-key={folder}/tls.key",
-        f"--grpc-client-ca={folder}/tls.crt",
         f"--webhook-cert-dir={folder}",
     ]
 
@@ -34,7 +31,7 @@ def test_manager_sends_each_notification_once_without_leaking_url(installed, poo
     dead = installed.add_machine(pool, "dead", slot={"startup": "fails", "shutdown": "fails"})
     reclaimed = installed.add_machine(pool, "desk")
     expected = {("NeedsHuman", stuck), ("Exhausted", dead), ("PowerUnknown", dead), ("MachineReclaimed", reclaimed)}
-    expected |= {("CertificateExpiring", "the validating webhook"), ("CertificateExpiring", "the gRPC server")}
+    expected |= {("CertificateExpiring", "the validating webhook")}
     received = []
 
     def all_received():

@@ -265,7 +265,7 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
     inspected.add_fault(Fault(kind="error", code=422, verb="watch", resource="/nodes", user=MANAGER_USER, count=1))
     # With a new CA and a new host name, both certificates are reissued and overwrite the old ones.
     inspected.client.delete(Secret, "homelab-autoscaler-grpc-ca", OPERATOR_NAMESPACE)
-    with inspected.manager("--webhook-host=admission.example"), inspected.autoscaler():
+    with inspected.manager(f"--webhook-address=localhost:{inspected.webhook_port}"), inspected.autoscaler():
         pass
 
     assert sorted({str(decision) for decision in inspected.decisions if not decision.allowed}) == []

@@ -42,7 +42,8 @@ def set_schema_version(world, version):
 
 
 @pytest.mark.exhaustive
-def test_manager_does_not_lead_with_outdated_crds(world):
+def test_manager_does_not_lead_with_outdated_crds(world, monkeypatch):
+    monkeypatch.setenv("POD_NAMESPACE", OPERATOR_NAMESPACE)
     checker = CrdVersionChecker(load_config(world.kubeconfig), SystemClock(), interval=0.01)
     for version in (None, "new", str(SCHEMA_REVISION - 1)):
         set_schema_version(world, version)
@@ -54,14 +55,12 @@ def test_manager_does_not_lead_with_outdated_crds(world):
     flags = [
         f"--kubeconfig={world.kubeconfig}",
         f"--namespace={POOLS_NAMESPACE}",
-        f"--own-namespace={OPERATOR_NAMESPACE}",
     ]
     flags += [
         "--web-address=",
         "--health-address=",
         "--metrics-address=",
         "--grpc-address=",
-        "--retry-period=0.2",
         "--lease-duration=1h",
     ]
     command = [sys.executable, "-m", "homelab_autoscaler.cli", "manager", *flags]

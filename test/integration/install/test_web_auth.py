@@ -221,11 +221,11 @@ def test_session_outlasts_an_outage_of_the_api_server(cluster, site, monkeypatch
 def test_proxy_secret_is_read_for_each_request_and_streams_end(cluster, tmp_path):
     file = tmp_path / "secret"
     with pytest.raises(UsageError, match="--web-user-header"):
-        parse_proxy_flags(str(file), "X User", "", ",", "")
+        parse_proxy_flags(str(file), "X User", "")
     binding = ("--clusterrole=homelab-autoscaler-viewer", "--group=web:b,c", f"--namespace={POOLS_NAMESPACE}")
     cluster.kubectl("create", "rolebinding", "proxied", *binding)
-    with replica(cluster, proxy=parse_proxy_flags(str(file), "X-User", "X-Groups", "|", "web:")) as site:
-        proxy = CookieClient(site.port, {SECRET_HEADER: PROXY_SECRET, "X-User": "ada", "X-Groups": "a|b,c"})
+    with replica(cluster, proxy=parse_proxy_flags(str(file), "X-User", "X-authentik-groups")) as site:
+        proxy = CookieClient(site.port, {SECRET_HEADER: PROXY_SECRET, "X-User": "ada", "X-authentik-groups": "a|b,c"})
         assert proxy.page().status == 503
         file.write_text("")
         assert CookieClient(site.port, {SECRET_HEADER: "", "X-User": "ada"}).page().status == 503

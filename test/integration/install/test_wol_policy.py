@@ -51,8 +51,8 @@ PLAIN_POD = {
 }
 
 
-def deployment(image=IMAGE, *flags):
-    pod = {"containers": [{"name": "manager", "image": image, "args": ["manager", *flags]}]}
+def deployment():
+    pod = {"containers": [{"name": "manager", "image": IMAGE, "args": ["manager"]}]}
     labels = {"app.kubernetes.io/name": MANAGER}
     template = {"metadata": {"labels": labels}, "spec": pod}
     spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
@@ -315,17 +315,6 @@ def test_host_network_pod_is_immutable_except_for_finalizers(send, admin):
         admin.create(f"/apis/apps/v1/namespaces/{MANAGER_NAMESPACE}/deployments", deployment())
         eventually(lambda: create_pod(send, CONTROLLER, pod())[0] == 201, 60, what="the policy sees the new Deployment")
         admin.delete(f"{PODS_PATH}/kept", {"gracePeriodSeconds": 0})
-
-
-@pytest.mark.exhaustive
-def test_driver_image_flag_is_allowed_like_manager_image(send, admin):
-    path = f"/apis/apps/v1/namespaces/{MANAGER_NAMESPACE}/deployments/{MANAGER}"
-    admin.patch(path, {"spec": deployment("manager:2", f"--driver-image={IMAGE}")["spec"]})
-    own = with_field(pod(), f"{CONTAINER}/image", "manager:2")
-    eventually(lambda: create_pod(send, CONTROLLER, own)[0] == 201, 60, what="the new image is known")
-    assert create_pod(send, CONTROLLER, pod())[0] == 201
-    admin.patch(path, {"spec": deployment()["spec"]})
-    eventually(lambda: create_pod(send, CONTROLLER, own)[0] == 403, 60, what="the first image is back")
 
 
 def test_only_manager_can_create_wake_jobs_or_change_their_template(send, admin):

@@ -18,6 +18,7 @@ from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Group, NodeClaim
 from homelab_autoscaler.provider.gateway import MAX_CLIENTS, MAX_UNACKNOWLEDGED_BYTES, Gateway
 from homelab_autoscaler.provider.limits import MAX_DELETE_REQUEST_BYTES, MAX_REQUEST_BYTES, WORKERS
+from homelab_autoscaler.provider.server import SERVICE
 from homelab_autoscaler.provider.service import MAX_DELETED_NODES, SERVICE_NAME
 from homelab_autoscaler.runtime.stop import StopSignal
 
@@ -34,7 +35,7 @@ def connect(served):
 
 @pytest.fixture
 def client_context(provider, tmp_path):
-    secret = provider.store.get(Secret, f"{provider.server.options.service}-client", NAMESPACE)
+    secret = provider.store.get(Secret, f"{SERVICE}-client", NAMESPACE)
     for entry in secret.data:
         (tmp_path / entry).write_bytes(secret.decode_entry(entry))
     context = ssl.create_default_context(cafile=str(tmp_path / "ca.crt"))
@@ -184,14 +185,18 @@ def test_shutdown_rejects_new_calls_and_lets_a_running_call_finish(pool):
     assert len(pool.requested_slots()) == 1
 
 
-def test_client_that_connects_after_grpcio_has_stopped_is_disconnected(tmp_path):
+def test_client_that_connects_after_grpcio_has_stopped_is_disconnected(provider, tmp_path):
     """An unclosed stream also fails this test, on the Python versions that warn about one."""
-    gateway, stop = Gateway("127.0.0.1:0", str(tmp_path / "missing.sock"), tls=lambda: None), StopSignal()
+    gateway, stop = (
+        Gateway("127.0.0.1:0", str(tmp_path / "missing.sock"), lambda: provider.server._tls_context),
+        StopSignal(),
+    )
     thread = threading.Thread(target=gateway.run, args=(stop,))
     thread.start()
     try:
-        with socket.create_connection(("127.0.0.1", gateway.port), timeout=5) as connection:
-            assert connection.recv(1) == b""
+        with grpc.secure_channel(f"127.0.0.1:{gateway.port}", provider.credentials()) as channel:
+            call = pb_grpc.CloudProviderStub(channel).NodeGroups.future(pb.NodeGroupsRequest(), timeout=30)
+            assert (call.code(), gateway.pop_rejections()) == (grpc.StatusCode.UNAVAILABLE, (0, ""))
     finally:
         stop.set()
         thread.join()

@@ -6,9 +6,6 @@ from datetime import UTC, datetime, timedelta
 import grpc
 import pytest
 import structlog
-from cryptography import x509
-from cryptography.hazmat.primitives.asymmetric import ed25519
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from grpc.experimental.session_cache import ssl_session_cache_lru
 from grpc_health.v1 import health_pb2
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
@@ -18,10 +15,8 @@ from runtime_helpers import FakeClock, eventually
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
-from homelab_autoscaler.power.transport.tls import unary_call
-from homelab_autoscaler.provider.server import ProviderError, ProviderOptions
-from homelab_autoscaler.provider.service import SERVICE_NAME
-from homelab_autoscaler.runtime.certs import KeyPair, create_ca, issue_client_certificate, issue_server_certificate
+from homelab_autoscaler.provider.server import SERVICE, ProviderError, ProviderOptions
+from homelab_autoscaler.runtime.certs import KeyPair, create_ca, issue_client_certificate
 
 LOCAL = "127.0.0.1:0"
 
@@ -37,7 +32,7 @@ def rejection_of(address, credentials):
 
 
 def ca_secret(served):
-    return served.store.get(Secret, f"{served.server.options.service}-ca", NAMESPACE)
+    return served.store.get(Secret, f"{SERVICE}-ca", NAMESPACE)
 
 
 def test_client_secret_is_sufficient_to_connect(provider):
@@ -90,7 +85,7 @@ def test_server_certificate_is_rejected_as_a_client_certificate(provider):
 
 
 def test_server_certificate_is_valid_for_the_service_names(provider):
-    secret = provider.store.get(Secret, f"{provider.server.options.service}-server", NAMESPACE)
+    secret = provider.store.get(Secret, f"{SERVICE}-server", NAMESPACE)
     for name in (f"homelab-autoscaler-grpc.{NAMESPACE}.svc", "localhost"):
         options = [("grpc.ssl_target_name_override", name)]
         with grpc.secure_channel(provider.address, provider.credentials(), options) as channel:
@@ -104,7 +99,7 @@ def test_renewed_certificate_is_presented_to_new_connections_and_open_ones_stay(
 
     with provider.channel() as old:
         list_groups(old)
-        secret = provider.store.get(Secret, f"{provider.server.options.service}-server", NAMESPACE)
+        secret = provider.store.get(Secret, f"{SERVICE}-server", NAMESPACE)
         assert presented_certificate() == secret.decode_entry("tls.crt")
         provider.store.erase(secret)
         provider.server.renew_certificates()
@@ -116,7 +111,7 @@ def test_renewed_certificate_is_presented_to_new_connections_and_open_ones_stay(
 
 
 def test_client_of_a_replaced_ca_is_rejected_even_with_a_session_ticket(provider):
-    old = provider.store.get(Secret, f"{provider.server.options.service}-client", NAMESPACE)
+    old = provider.store.get(Secret, f"{SERVICE}-client", NAMESPACE)
     options = [("grpc.ssl_session_cache", ssl_session_cache_lru(4))]
     with grpc.secure_channel(provider.address, provider.credentials(), options) as channel:
         list_groups(channel)
@@ -169,84 +164,9 @@ def test_port_in_use_is_reported_with_a_fix(pool):
     assert "Set another --grpc-address" in str(caught.value)
 
 
-def test_plaintext_mode_logs_a_warning_and_creates_no_secrets(pool):
-    options = ProviderOptions(address=LOCAL, plaintext=True)
-    with (
-        structlog.testing.capture_logs() as logs,
-        serve(pool.store, options=options) as served,
-        grpc.insecure_channel(served.address) as channel,
-    ):
-        assert list_groups(channel).nodeGroups
-    assert any(entry["log_level"] == "warning" and "PLAINTEXT" in entry["event"] for entry in logs)
-    assert pool.store.all(Secret) == []
-
-
 def test_plaintext_client_is_rejected_on_a_tls_port(provider):
     with grpc.insecure_channel(provider.address) as channel, pytest.raises(grpc.RpcError):
         list_groups(channel)
-
-
-def file_options(folder, server, client_ca):
-    files = {"certificate": server.certificate, "key": server.key, "client_ca": client_ca}
-    for name, data in files.items():
-        (folder / name).write_bytes(data)
-    return ProviderOptions(address=LOCAL, **{name: str(folder / name) for name in files})
-
-
-def test_certificates_from_files_admit_only_cluster_autoscaler(pool, tmp_path):
-    now, day = datetime.now(UTC), timedelta(days=1)
-    ca = create_ca("lab", now, day)
-    server = issue_server_certificate(ca, ["127.0.0.1"], now, day)
-
-    def credentials(name):
-        client = issue_client_certificate(ca, name, now, day)
-        return grpc.ssl_channel_credentials(ca.certificate, client.key, client.certificate)
-
-    with serve(pool.store, options=file_options(tmp_path, server, ca.certificate)) as served:
-        with grpc.secure_channel(served.address, credentials("cluster-autoscaler")) as channel:
-            assert list_groups(channel).nodeGroups
-        assert rejection_of(served.address, credentials("another-workload")).code() is grpc.StatusCode.UNAVAILABLE
-        assert pool.store.all(Secret) == []
-
-
-def test_ed25519_client_certificate_is_accepted(pool, tmp_path):
-    key = ed25519.Ed25519PrivateKey.generate()
-    name, now = x509.Name.from_rfc4514_string("CN=cluster-autoscaler"), datetime.now(UTC)
-    day = timedelta(days=1)
-    certificate = x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day).sign(key, None)
-    pem = certificate.public_bytes(Encoding.PEM)
-    (tmp_path / "client.pem").write_bytes(pem + key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
-    ca = create_ca("lab", now, day)
-    context = ssl.create_default_context(cadata=ca.certificate.decode())
-    context.load_cert_chain(tmp_path / "client.pem")
-    context.set_alpn_protocols(["h2"])
-    options = file_options(tmp_path, issue_server_certificate(ca, ["127.0.0.1"], now, day), pem)
-    with serve(pool.store, options=options) as served:
-        raw = socket.create_connection(("127.0.0.1", served.server.port), 10)
-        with context.wrap_socket(raw, server_hostname="127.0.0.1") as connection:
-            response = unary_call(connection, f"/{SERVICE_NAME}/NodeGroups", b"", metadata=(), timeout=10)
-    assert pb.NodeGroupsResponse.FromString(response).nodeGroups
-
-
-def test_missing_certificate_file_is_named_in_the_error(pool, tmp_path):
-    missing = str(tmp_path / "absent.crt")
-    options = ProviderOptions(address=LOCAL, certificate=missing, key=missing, client_ca=missing)
-    with (
-        pytest.raises(ProviderError, match=r"absent\.crt: No such file"),
-        serve(pool.store, options=options),
-    ):
-        pass
-
-
-@pytest.mark.parametrize("given", [{"certificate": "a"}, {"key": "a", "client_ca": "b"}])
-def test_incomplete_set_of_certificate_files_is_rejected(given):
-    with pytest.raises(ProviderError, match="set all of"):
-        ProviderOptions(**given)
-
-
-def test_certificate_files_with_plaintext_are_rejected():
-    with pytest.raises(ProviderError, match="cannot be combined"):
-        ProviderOptions(certificate="a", key="b", client_ca="c", plaintext=True)
 
 
 def test_health_check_reports_serving(provider):

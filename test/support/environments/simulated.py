@@ -105,8 +105,6 @@ def _sandbox_component(pod_env: dict[str, str]) -> dict:
         "--health-address=",
         "--metrics-address=",
         "--lease-duration=40s",
-        "--renew-deadline=30s",
-        "--retry-period=500ms",
         f"--time-factor={_TIME_FACTOR}",
         *(f"--{name}={_TIMEOUT_SECONDS * _TIME_FACTOR}" for name in _TIMEOUT_FLAGS),
     ]

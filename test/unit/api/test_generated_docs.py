@@ -14,7 +14,7 @@ from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.phase import RULES
 from homelab_autoscaler.schedule.table import SCHEDULE_RULES
-from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.settings import CONFIGURABLE
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -110,9 +110,8 @@ def test_api_reference_describes_every_enum_value(api_page):
 
 def test_settings_page_lists_every_setting_with_default(generator):
     page = generator.settings_page()
-    for name in Settings.model_fields:
+    for name in CONFIGURABLE:
         assert f"| `--{name.replace('_', '-')}` | " in page
     assert "| `--job-timeout` | 5m0s |" in page
     assert "| `--max-attempts` | 3 |" in page
     assert "A boot may take 12m10s" in page
-    assert page.index("| `--max-attempts`") < page.index("## Advanced settings") < page.index("| `--monitor-poll`")

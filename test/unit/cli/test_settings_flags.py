@@ -9,56 +9,43 @@ from typer.testing import CliRunner
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.commands import manager
 from homelab_autoscaler.cli.errors import CommandExitCode, UsageError
-from homelab_autoscaler.cli.settings_flags import flag_name, read_settings, with_settings_flags
-from homelab_autoscaler.settings import Settings
-
-
-@pytest.fixture
-def received():
-    return {}
-
-
-@pytest.fixture
-def app(received):
-    application = typer.Typer()
-
-    @application.command()
-    @with_settings_flags
-    def command(*, name: str = "x", **settings: str | None) -> None:
-        received["name"] = name
-        received["settings"] = settings
-
-    return application
-
-
-def test_every_setting_has_a_flag_even_if_the_help_omits_it(app, received):
-    result = CliRunner().invoke(app, [f"{flag_name(name)}=1" for name in Settings.model_fields])
-
-    assert result.exit_code == 0
-    assert received["settings"] == dict.fromkeys(Settings.model_fields, "1")
+from homelab_autoscaler.cli.settings_flags import flag_name, read_settings
+from homelab_autoscaler.settings import CONFIGURABLE, Settings
 
 
 def test_manager_help_shows_at_most_20_flags_and_names_the_reference():
     text = CliRunner().invoke(manager.app, ["--help"]).stdout
 
     shown = set(re.findall(r"^  (?:-\w, )?(--[a-z-]+)", text, re.MULTILINE)) - {"--help"}
-    assert {"--namespace", "--job-timeout"} <= shown
+    assert "--namespace" in shown
     assert len(shown) <= 20
     assert docs_link("reference/settings.md") in text
+
+
+def test_manager_accepts_only_the_flags_of_configurable_settings():
+    flags = {flag for parameter in typer.main.get_command(manager.app).params for flag in parameter.opts}
+
+    assert {name for name in Settings.model_fields if flag_name(name) in flags} == CONFIGURABLE.keys()
+
+
+@pytest.mark.parametrize("name", ["HOMELAB_AUTOSCALER_DRY_RUN", "homelab_autoscaler_retry_interval", "NOTIFY_URL"])
+def test_manager_rejects_unknown_environment_variable(monkeypatch, name):
+    monkeypatch.setattr(manager, "configure_logs", lambda *_: None)
+    result = CliRunner().invoke(manager.app, ["--kubeconfig=/missing"], env={name: "1"})
+
+    assert f"unknown environment variable {name}." in str(result.exception)
+
+
+def test_variables_that_kubernetes_sets_for_services_are_ignored(monkeypatch):
+    for name in ("WEBHOOK_SERVICE_HOST", "GRPC_SERVICE_PORT_GRPC", "SERVICE_PORT", "PORT", "PORT_443_TCP_ADDR"):
+        monkeypatch.setenv(f"HOMELAB_AUTOSCALER_{name}", "1")
+
+    assert read_settings({}) == Settings()
 
 
 def test_manager_rejects_the_dry_run_flag():
     result = CliRunner().invoke(manager.app, ["--dry-run"])
     assert (result.exit_code, "No such option" in result.output) == (2, True)
-
-
-def test_command_receives_settings_flags_and_its_own_options(app, received):
-    result = CliRunner().invoke(app, ["--name", "y", "--job-timeout", "6m", "--max-attempts", "5"])
-
-    assert result.exit_code == 0
-    assert received["name"] == "y"
-    given = {name: value for name, value in received["settings"].items() if value is not None}
-    assert given == {"job_timeout": "6m", "max_attempts": "5"}
 
 
 def test_flag_overrides_environment_which_overrides_default(monkeypatch):
@@ -72,19 +59,13 @@ def test_flag_overrides_environment_which_overrides_default(monkeypatch):
     assert settings.gate_timeout == Settings().gate_timeout
 
 
-def test_time_factor_scales_durations_but_not_counts():
-    settings = read_settings({"job_timeout": "100"}, 10)
-
-    assert settings.job_timeout == 10
-    assert settings.power_off_wait == Settings().power_off_wait / 10
-    assert settings.max_attempts == Settings().max_attempts
-
-
 @pytest.mark.parametrize(
     ("field", "value", "parts"),
     [
         ("job_timeout", "10x", ["--job-timeout", '"10x"', "unit"]),
         ("job_timeout", "-3", ["--job-timeout", '"-3"', "greater than 0"]),
+        ("lock_timeout", "inf", ["--lock-timeout", "finite"]),
+        ("max_attempts", "0", ["--max-attempts", "greater than or equal to 1"]),
         ("max_attempts", "many", ["--max-attempts", '"many"', "integer"]),
     ],
 )

@@ -14,14 +14,14 @@ from homelab_api.core import Lease
 from homelab_api.crd import DEFINITIONS
 from homelab_api.fivespot.v1beta1 import GROUP as SCHEDULES
 from homelab_autoscaler.cli.commands.manager import app
-from homelab_autoscaler.cli.manager.webhook import WebhookFlags
+from homelab_autoscaler.cli.manager.run import JOB_PRIORITY_CLASS
 from homelab_autoscaler.install.permissions import (
     AGENT_PERMISSIONS,
     CERTIFICATE_SECRETS,
     CLUSTER_API_PERMISSIONS,
-    LEADER_LEASE,
     MANAGER_PERMISSIONS,
     WEBHOOK_CONFIGURATION,
+    WEBHOOK_SERVICE,
 )
 from homelab_autoscaler.install.roles import (
     MANAGER,
@@ -31,11 +31,10 @@ from homelab_autoscaler.install.roles import (
     manager_roles,
     pool_roles,
 )
-from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+from homelab_autoscaler.lifecycle.jobs.spec import JOB_ACCOUNT
 from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS, ControllerDetector
-from homelab_autoscaler.provider.server import ProviderOptions
+from homelab_autoscaler.provider.server import SERVICE
 from homelab_autoscaler.runtime import ObjectList
-from homelab_autoscaler.webhook import handlers
 
 ROOT = Path(__file__).parents[3]
 CONFIG = ROOT / "config"
@@ -176,7 +175,7 @@ def test_deployment_args_are_valid_manager_flags():
     parsed = get_command(app).make_context("manager", list(flags)).params
     assert parsed["namespace"] == POOLS_NAMESPACE
     assert parsed["webhook_address"] == ":9443"
-    priority = find_manifest("PriorityClass", parsed["job_priority_class"], "manager")
+    priority = find_manifest("PriorityClass", JOB_PRIORITY_CLASS, "manager")
     assert priority["value"] > 0
 
 
@@ -216,23 +215,13 @@ def test_services_and_default_addresses_match_container_ports():
 
 
 def test_object_names_in_manifests_match_defaults_in_code():
-    defaults = {parameter.name: parameter.default for parameter in get_command(app).params}
-    grpc, webhook = ProviderOptions().service, WebhookFlags().service
+    grpc, webhook = SERVICE, WEBHOOK_SERVICE
     assert find_manifest("Service", grpc, "grpc")
     assert find_manifest("Service", webhook, "webhook")
-    assert (
-        find_manifest("ServiceAccount", JobOptions().service_account, "pool")["metadata"]["namespace"]
-        == POOLS_NAMESPACE
-    )
-    assert (defaults["lease_name"], defaults["grpc_service"], defaults["webhook_service"]) == (
-        LEADER_LEASE,
-        grpc,
-        webhook,
-    )
+    assert find_manifest("ServiceAccount", JOB_ACCOUNT, "pool")["metadata"]["namespace"] == POOLS_NAMESPACE
     assert set(CERTIFICATE_SECRETS) == {webhook, *(f"{grpc}-{role}" for role in ("ca", "client", "server"))}
     assert deployment()["metadata"]["namespace"] == names.DEFAULT_NAMESPACE
-    assert find_manifest("ValidatingWebhookConfiguration", handlers.WEBHOOK_CONFIGURATION_NAME, "webhook")
-    assert defaults["webhook_configuration"] == handlers.WEBHOOK_CONFIGURATION_NAME == WEBHOOK_CONFIGURATION
+    assert find_manifest("ValidatingWebhookConfiguration", WEBHOOK_CONFIGURATION, "webhook")
 
 
 def test_webhook_covers_only_create_and_update_of_own_crds_and_nodes_and_fails_open():

@@ -34,7 +34,7 @@ class InstantClock(FakeClock):
 class NotifierHarness:
     def __init__(self, url, payload_format=NotificationFormat.JSON):
         self.clock = InstantClock()
-        notifier = Notifier(NotificationReceiver(url, payload_format), self.clock)
+        notifier = Notifier(NotificationReceiver(url if callable(url) else lambda: url, payload_format), self.clock)
         self.run = notifier.run
         self._recorder = EventRecorder(None, self.clock)
         self._recorder.on_event(notifier.enqueue)
@@ -140,7 +140,7 @@ def test_transient_errors_are_retried_and_url_is_never_logged(receiver, monkeypa
 
 def test_changed_url_file_takes_effect_immediately(receiver, tmp_path):
     (file := tmp_path / "url").write_text("https://old.example/\n")
-    sender = NotifierHarness(file)
+    sender = NotifierHarness(file.read_text)
     file.write_text(f"{receiver.url}?new\n")
     with run_in_thread(sender.run):
         sender.emit()
@@ -150,7 +150,7 @@ def test_changed_url_file_takes_effect_immediately(receiver, tmp_path):
 @pytest.mark.parametrize("url", ["s3cret", "file:///s3cret", "http://h:s3cret/", "http://[s3cret", "http://h/s3cret x"])
 def test_invalid_url_is_rejected_without_being_echoed(url):
     with pytest.raises(DeliveryError, match="Use the form https://HOST/PATH") as raised:
-        NotificationReceiver(url, NotificationFormat.JSON)
+        NotificationReceiver(lambda: url, NotificationFormat.JSON)
     assert "s3cret" not in str(raised.value)
 
 

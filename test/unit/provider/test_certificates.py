@@ -6,7 +6,7 @@ from memory_store import Fault
 from homelab_api.core import Secret
 from homelab_api.meta import ObjectMeta
 from homelab_autoscaler.provider.gateway import CLIENT_NAME
-from homelab_autoscaler.runtime.certs import CertificateError, KeyPair, MutualTlsFiles, MutualTlsSecrets
+from homelab_autoscaler.runtime.certs import CertificateError, KeyPair, MutualTlsSecrets
 from homelab_autoscaler.runtime.certs.mutual import SERVER_LIFETIME
 from homelab_autoscaler.runtime.errors import ForbiddenError, TransportError
 
@@ -15,7 +15,7 @@ SYSTEM = "homelab-autoscaler-system"
 
 @pytest.fixture
 def source(store, clock):
-    return MutualTlsSecrets(store, clock, SYSTEM, "grpc", ("provider.lab.example",), client_name=CLIENT_NAME)
+    return MutualTlsSecrets(store, clock, SYSTEM, "grpc", client_name=CLIENT_NAME)
 
 
 def secret(store, role):
@@ -33,7 +33,6 @@ def test_first_load_creates_ca_server_and_client_secrets(source, store, clock):
         f"grpc.{SYSTEM}.svc.cluster.local",
         "localhost",
         "127.0.0.1",
-        "provider.lab.example",
     }
     assert server.not_after == clock.now() + SERVER_LIFETIME
     assert set(bundle.expiry) == {"ca", "server", "client"}
@@ -66,13 +65,6 @@ def test_server_certificate_is_renewed_after_two_thirds_of_its_lifetime(source, 
     assert renewed.client_ca == first.client_ca
     assert renewed.expiry["server"] > first.expiry["server"]
     assert renewed.expiry["client"] == first.expiry["client"]
-
-
-def test_additional_host_causes_a_new_server_certificate(source, store, clock):
-    first = source.load()
-    other = MutualTlsSecrets(store, clock, SYSTEM, "grpc", ("other.example",), client_name=CLIENT_NAME)
-    assert "other.example" in other.load().server.names()
-    assert other.load().server != first.server
 
 
 def test_deleting_the_ca_secret_replaces_all_certificates(source, store):
@@ -148,19 +140,6 @@ def test_certificates_are_not_renewed_repeatedly_when_the_ca_is_about_to_expire(
     assert store.writes == writes
 
 
-def test_files_are_read_again_on_each_load(tmp_path, source):
-    first = source.load()
-    names = ("tls.crt", "tls.key", "ca.crt")
-    paths = [tmp_path / name for name in names]
-    for path, data in zip(paths, (first.server.certificate, first.server.key, first.client_ca), strict=True):
-        path.write_bytes(data)
-    files = MutualTlsFiles(*map(str, paths))
-    assert files.load().server == first.server
-    paths[0].write_bytes(b"broken")
-    with pytest.raises(CertificateError, match=r"tls\.crt"):
-        files.load()
-
-
 def test_secret_entry_with_invalid_base64_is_named_in_the_error():
     broken = Secret(metadata=ObjectMeta(name="s", namespace="n"), data={"tls.crt": "%%%"})
     with pytest.raises(ValueError, match=r'entry "tls\.crt" of Secret n/s is not base64'):
@@ -184,16 +163,6 @@ def test_not_yet_valid_certificate_is_replaced_unless_the_ca_is_not_yet_valid(so
     assert reissued.not_before <= clock.now()
     clock.step(timedelta(days=-1000).total_seconds())
     assert source.load().server == reissued
-
-
-def test_ipv6_host_in_long_form_does_not_cause_repeated_renewals(store, clock):
-    source = MutualTlsSecrets(store, clock, SYSTEM, "grpc", ("FD00:0:0:0:0:0:0:7",), client_name=CLIENT_NAME)
-    assert source.load() == source.load()
-
-
-def test_service_name_of_maximum_length_gets_certificates(store, clock):
-    service = "s" * 63
-    assert service in MutualTlsSecrets(store, clock, SYSTEM, service, client_name=CLIENT_NAME).load().server.names()
 
 
 def test_replicas_that_renew_concurrently_use_the_same_certificate(source, store, clock):

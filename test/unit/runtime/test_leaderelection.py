@@ -369,21 +369,6 @@ def test_stop_ends_a_waiting_candidate(server, clock, candidate):
     assert b.outcome is None
 
 
-@pytest.mark.parametrize(
-    "options",
-    [
-        {"lease_duration": 10.0},
-        {"renew_deadline": 2.4},
-        {"retry_period": 0.0},
-        {"retry_period": 9.0},
-        {"name": ""},
-    ],
-)
-def test_invalid_options_are_rejected(options):
-    with pytest.raises(ValueError, match="leader election"):
-        LeaderElectionOptions(**{"name": "lock", **options})
-
-
 def test_default_identities_are_unique():
     assert LeaderElectionOptions(name="x").identity != LeaderElectionOptions(name="x").identity
 

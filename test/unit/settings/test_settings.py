@@ -5,21 +5,9 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from pydantic import ValidationError
 
 import homelab_autoscaler
-from homelab_api.docstrings import field_descriptions
 from homelab_autoscaler.settings import Settings
-
-
-@pytest.fixture(autouse=True)
-def no_settings_in_the_environment(monkeypatch):
-    for name in Settings.model_fields:
-        monkeypatch.delenv(f"HOMELAB_AUTOSCALER_{name.upper()}", raising=False)
-
-
-def test_default_boot_budget_is_730_seconds():
-    assert Settings().boot_budget == timedelta(minutes=12, seconds=10).total_seconds()
 
 
 @pytest.mark.parametrize(
@@ -53,13 +41,11 @@ def test_slot_timeout_can_only_lengthen_job_timeout():
     assert Settings().effective_job_timeout(450) == 450.0
 
 
-def test_scaling_divides_durations_and_keeps_counts_and_fractions():
+def test_scaling_divides_durations_and_keeps_counts():
     plain, fast = Settings(), Settings().scaled(10)
     kept = {
         "max_attempts",
         "flapping_limit",
-        "mass_failure_fraction",
-        "mass_failure_min",
         "max_transitions",
         "max_activations",
     }
@@ -73,49 +59,6 @@ def test_scaling_divides_durations_and_keeps_counts_and_fractions():
 def test_scale_factor_must_be_positive_and_finite(factor):
     with pytest.raises(ValueError, match="positive number"):
         Settings().scaled(factor)
-
-
-@pytest.mark.parametrize(("text", "seconds"), [("360", 360.0), ("6m", 360.0), ("1.5s", 1.5)])
-def test_environment_variable_accepts_seconds_or_duration(monkeypatch, text, seconds):
-    monkeypatch.setenv("HOMELAB_AUTOSCALER_JOB_TIMEOUT", text)
-    assert Settings().job_timeout == seconds
-
-
-@pytest.mark.parametrize(
-    ("field", "value", "expected_error"),
-    [
-        ("job_timeout", "ten minutes", "use the units s, m, h and d"),
-        ("job_timeout", "0", "greater than 0"),
-        ("lock_timeout", -5, "greater than 0"),
-        ("lock_timeout", float("inf"), "finite"),
-        ("max_attempts", 0, "greater than or equal to 1"),
-        ("mass_failure_fraction", 1.5, "less than or equal to 1"),
-    ],
-)
-def test_invalid_value_error_names_field(field, value, expected_error):
-    with pytest.raises(ValidationError) as raised:
-        Settings(**{field: value})
-    assert field in str(raised.value)
-    assert expected_error in str(raised.value)
-
-
-def test_exhausted_after_accepts_zero():
-    assert Settings(exhausted_after=0).exhausted_after == 0
-
-
-def test_unknown_setting_is_rejected_by_name():
-    with pytest.raises(ValidationError, match="job_timout"):
-        Settings(job_timout=5)
-
-
-def test_settings_are_immutable():
-    with pytest.raises(ValidationError, match="frozen"):
-        Settings().job_timeout = 1.0
-
-
-def test_every_setting_has_description():
-    for name in Settings.model_fields:
-        assert field_descriptions(Settings)[name], name
 
 
 def test_surplus_is_provision_time_beyond_boot_budget():

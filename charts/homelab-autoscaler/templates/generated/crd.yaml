@@ -5678,7 +5678,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     priorityClassName:
-                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to the operator''s `--job-priority-class`.'
+                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to `homelab-autoscaler-job`.'
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:
@@ -5956,7 +5956,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     priorityClassName:
-                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to the operator''s `--job-priority-class`.'
+                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to `homelab-autoscaler-job`.'
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:
@@ -6234,7 +6234,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     priorityClassName:
-                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to the operator''s `--job-priority-class`.'
+                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to `homelab-autoscaler-job`.'
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:

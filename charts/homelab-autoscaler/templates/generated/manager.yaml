@@ -63,7 +63,6 @@ spec:
             - '--namespace={{ .Values.pools.namespace }}'
             {{- end }}
             - '--webhook-address=:9443'
-            - --job-priority-class=homelab-autoscaler-job
             {{- if .Values.nodes.allowControlPlane }}
             - --allow-control-plane
             {{- end }}
@@ -97,12 +96,6 @@ spec:
             {{- if .Values.webUI.forwardAuth.enabled }}
             - '--web-groups-header={{ .Values.webUI.forwardAuth.groupsHeader }}'
             {{- end }}
-            {{- if .Values.webUI.forwardAuth.enabled }}
-            - '--web-groups-separator={{ .Values.webUI.forwardAuth.groupsSeparator }}'
-            {{- end }}
-            {{- if .Values.webUI.forwardAuth.enabled }}
-            - '--web-name-prefix={{ .Values.webUI.forwardAuth.namePrefix }}'
-            {{- end }}
             {{- if .Values.webUI.plaintext }}
             - --web-plaintext
             {{- end }}
@@ -117,9 +110,6 @@ spec:
             {{- end }}
             {{- range $name, $server := .Values.prometheusSchedules.servers }}
             - '--prometheus-server={{ $name }}={{ $server.url }}'
-            {{- end }}
-            {{- if .Values.prometheusSchedules.servers }}
-            - --prometheus-credentials=/etc/prometheus-servers
             {{- end }}
             {{- range .Values.wakeOnDemand.namespaces }}
             - '--wake-namespace={{ . }}'

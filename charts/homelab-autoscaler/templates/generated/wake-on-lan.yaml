@@ -35,8 +35,8 @@ spec:
     apiVersion: apps/v1
     kind: Deployment
   validations:
-    - expression: 'params.spec.template.spec.containers.exists(c, c.name == ''manager'' && (c.image == object.spec.containers[0].image || has(c.args) && c.args.exists(flag, flag == ''--driver-image='' + object.spec.containers[0].image)))'
-      message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must use the image of the operator''s Deployment or of its --driver-image flag'
+    - expression: 'params.spec.template.spec.containers.exists(c, c.name == ''manager'' && c.image == object.spec.containers[0].image)'
+      message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must use the image of the operator''s Deployment'
       reason: Forbidden
 {{- end }}
 {{- if .Values.wakeOnLan.enabled }}

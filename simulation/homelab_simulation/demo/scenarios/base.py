@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 import time
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
@@ -19,6 +20,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, SlotPhase
 from homelab_autoscaler.cli.connection import cluster_config
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, ServerClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_autoscaler.settings import Settings
@@ -50,7 +52,6 @@ _POWER_OPERATION_SECONDS: Final = 80.0
 _TRANSITIONAL_PHASES: Final = (SlotPhase.PENDING, SlotPhase.BOOTING, SlotPhase.DRAINING)
 _URL: Final = re.compile(r"http://127\.0\.0\.1:\d+/dashboard\S*")
 OPERATOR_NAMESPACE: Final = names.DEFAULT_NAMESPACE
-LEASE_NAME: Final = "homelab-autoscaler"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -188,7 +189,7 @@ class Scenario(ABC):
         return ManagerKiller(
             self._children,
             self._screen,
-            get_leader=lambda: client.get(Lease, LEASE_NAME, OPERATOR_NAMESPACE).spec.holder_identity or "",
+            get_leader=lambda: client.get(Lease, LEADER_LEASE, OPERATOR_NAMESPACE).spec.holder_identity or "",
             is_busy=self._is_good_time_to_kill,
             kills=self._options.kills,
             spread_seconds=_POWER_OPERATION_SECONDS / self._options.time_factor,
@@ -238,19 +239,15 @@ class Scenario(ABC):
         self._screen.step("Starting the operator")
         webhook_address = f"127.0.0.1:{free_port()}"
         kubeconfig = installation.install(client, Path(endpoints.kubeconfig), webhook_address)
-        self._children.start(
+        self._children.start_command(
             "manager",
             [
-                "manager",
+                *("env", f"POD_NAMESPACE={OPERATOR_NAMESPACE}", "NOTIFY_URL="),  # The operator rejects the user's URL.
+                *(sys.executable, "-m", "homelab_autoscaler.cli", "manager"),
                 f"--kubeconfig={kubeconfig}",
                 f"--namespace={pool.NAMESPACE}",
-                f"--own-namespace={OPERATOR_NAMESPACE}",
-                f"--lease-name={LEASE_NAME}",
                 "--health-address=",
                 f"--webhook-address={webhook_address}",
-                "--webhook-host=127.0.0.1",
-                "--notify-url=",  # Overrides the user's environment.
-                f"--driver-image={installation.IMAGE}",
                 *(["--wake-on-lan"] if self._wake_on_lan else []),
                 f"--web-address={web_address}",
                 f"--metrics-address={self._options.metrics_address}",
@@ -260,7 +257,7 @@ class Scenario(ABC):
             ],
             restart_on_exit=self._options.kills > 0,
         )
-        self._wait_for_object(client, Lease, LEASE_NAME, OPERATOR_NAMESPACE, "the operator did not start")
+        self._wait_for_object(client, Lease, LEADER_LEASE, OPERATOR_NAMESPACE, "the operator did not start")
 
     def _create_pool(self, client: Client, group: JsonObject, slots: Sequence[JsonObject]) -> None:
         self._screen.step(f"Creating a pool of {len(slots)} machines, all powered off")

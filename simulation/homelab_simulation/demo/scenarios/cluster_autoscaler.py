@@ -51,11 +51,7 @@ class ClusterAutoscalerScenario(Scenario):
             children,
             screen,
             machines=pool.machines(map(pool.slot_name, range(1, options.machines + 1))),
-            manager_flags=(
-                f"--grpc-address=127.0.0.1:{self._grpc_port}",
-                "--grpc-host=127.0.0.1",
-                "--grpc-host=localhost",
-            ),
+            manager_flags=(f"--grpc-address=127.0.0.1:{self._grpc_port}",),
         )
 
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:

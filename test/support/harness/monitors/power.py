@@ -132,7 +132,7 @@ class BoundedCommands(Monitor):
             shutdowns.pop(job["metadata"]["name"], None)
             recent = [at for name, at in shutdowns.items() if at > entry.at - window and not sent_nothing(name, state)]
             shutdowns[job["metadata"]["name"]] = entry.at
-            in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.flapping_pause)
+            in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.shutdown_pause)
             if len(recent) >= settings.flapping_limit and in_pause and not is_shed(job_slot(job), state):
                 yield f"slot {job_slot(job)} was asked to stop {len(recent) + 1} times within {window}"
         if isinstance(entry, PowerCommand) and entry.command == "on" and entry.sender != MANUAL_SENDER:

@@ -12,7 +12,7 @@ def test_controllers_receive_manager_node_and_pod_names(monkeypatch):
     received = []
 
     def assemble(_manager, _settings, options):
-        received.append((options.own_node, options.own_pod))
+        received.append((options.own_node, options.own_pod, options.jobs.priority_class))
         raise CommandError("far enough")
 
     monkeypatch.setattr(run, "setup_controllers", assemble)
@@ -23,4 +23,4 @@ def test_controllers_receive_manager_node_and_pod_names(monkeypatch):
     monkeypatch.setattr(manager, "configure_logs", lambda *_: None)
     pod = {"POD_NAME": "manager-0", "POD_NAMESPACE": "own", "NODE_NAME": "desk"}
     result = CliRunner().invoke(manager.app, ["--health-address=", "--metrics-address="], env=pod)
-    assert received == [("desk", "own/manager-0")], result.exception
+    assert received == [("desk", "own/manager-0", "homelab-autoscaler-job")], result.exception

@@ -9,10 +9,10 @@ from homelab_autoscaler.cli.manager.prometheus import parse_prometheus_servers
 
 
 def test_each_server_gets_its_own_credentials_directory():
-    servers = parse_prometheus_servers(["a=http://[::1]:9090", "b-2=https://mimir.example/prometheus/"], "/login")
+    servers = parse_prometheus_servers(["a=http://[::1]:9090", "b-2=https://mimir.example/prometheus/"])
     assert {name: (server.url, server.credentials) for name, server in servers.items()} == {
-        "a": ("http://[::1]:9090", Path("/login/a")),
-        "b-2": ("https://mimir.example/prometheus/", Path("/login/b-2")),
+        "a": ("http://[::1]:9090", Path("/etc/prometheus-servers/a")),
+        "b-2": ("https://mimir.example/prometheus/", Path("/etc/prometheus-servers/b-2")),
     }
 
 
@@ -28,5 +28,5 @@ def test_each_server_gets_its_own_credentials_directory():
 )
 def test_invalid_server_is_rejected_without_showing_a_password(flags):
     with pytest.raises(UsageError, match=r"^--prometheus-server: ") as caught:
-        parse_prometheus_servers(flags, "")
+        parse_prometheus_servers(flags)
     assert "hunter2" not in str(caught.value)

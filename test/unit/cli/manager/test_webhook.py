@@ -3,12 +3,11 @@
 import pytest
 
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.cli.manager.webhook import WebhookFlags, fetch_own_service_account
+from homelab_autoscaler.cli.manager.webhook import fetch_own_service_account, protect_operator
 from homelab_autoscaler.install.permissions import CERTIFICATE_SECRETS
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
-
-GRPC = "homelab-autoscaler-grpc"
+from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 
 class FakeReviewClient:
@@ -36,7 +35,7 @@ def volumes(*secrets):
 
 
 def test_default_policy_forbids_manager_service_account_and_secrets(make):
-    policy = WebhookFlags().pod_policy("homelab-autoscaler", GRPC)
+    policy = protect_operator(PodPolicy(), "homelab-autoscaler")
     slot = slot_with_startup_pod(
         make, serviceAccount="homelab-autoscaler", volumes=volumes(*CERTIFICATE_SECRETS, "bmc")
     )
@@ -46,9 +45,9 @@ def test_default_policy_forbids_manager_service_account_and_secrets(make):
 
 def test_policy_allows_other_values_unless_flags_restrict_them(make):
     slot = slot_with_startup_pod(make, serviceAccount="mine", volumes=volumes("bmc-1"))
-    assert violating_fields(WebhookFlags().pod_policy(None, GRPC), slot) == []
-    restricted = WebhookFlags(images=("elsewhere/*",), secrets=("bmc-*",), service_accounts=("other",))
-    violations = violating_fields(restricted.pod_policy(None, GRPC), slot)
+    assert violating_fields(protect_operator(PodPolicy(), None), slot) == []
+    restricted = PodPolicy(images=("elsewhere/*",), secrets=("bmc-*",), service_accounts=("other",))
+    violations = violating_fields(protect_operator(restricted, None), slot)
     assert "spec.startupPodSpec.image" in violations
     assert "spec.startupPodSpec.serviceAccount" in violations
     assert "spec.startupPodSpec.volumes[0].secretName" not in violations
