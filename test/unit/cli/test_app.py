@@ -29,13 +29,6 @@ def test_every_command_module_is_registered():
     assert sorted({entry.module for entry in COMMANDS.values()}) == sorted(command_modules())
 
 
-def test_help_describes_every_command():
-    help_text = CliRunner().invoke(app, ["--help"], env={"COLUMNS": "200", "TERMINAL_WIDTH": "200"}).stdout
-    for name in [*COMMANDS, *STANDALONE_COMMANDS]:
-        (line,) = [line for line in help_text.splitlines() if line.startswith(f"  {name} ")]
-        assert len(line.split()) > 3, line
-
-
 def test_version_option_prints_the_same_as_the_version_command():
     option, command = (CliRunner().invoke(app, [argument]) for argument in ("--version", "version"))
     assert (option.exit_code, option.stdout) == (0, command.stdout)

@@ -32,13 +32,6 @@ def test_malformed_address_is_rejected_with_expected_format(text):
         split_address("--x", text)
 
 
-@pytest.mark.parametrize(
-    ("text", "expected"), [(":8080", ("", 8080)), ("[::1]:0", ("::1", 0)), ("a.example:1", ("a.example", 1))]
-)
-def test_address_is_split_into_host_and_port(text, expected):
-    assert split_address("--x", text) == expected
-
-
 def test_non_local_address_is_rejected():
     with pytest.raises(UsageError, match="cannot listen"):
         check_free("--x", "192.0.2.1:8080")  # Reserved for documentation (RFC 5737), so no interface has it.

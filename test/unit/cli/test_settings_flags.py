@@ -84,6 +84,7 @@ def test_invalid_environment_variable_error_names_the_variable(monkeypatch):
         read_settings({})
 
 
-def test_zero_time_factor_is_rejected():
+@pytest.mark.parametrize("factor", [0, float("inf"), float("nan")])
+def test_invalid_time_factor_is_rejected(factor):
     with pytest.raises(UsageError, match="--time-factor"):
-        read_settings({}, 0)
+        read_settings({}, factor)

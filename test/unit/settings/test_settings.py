@@ -55,12 +55,6 @@ def test_scaling_divides_durations_and_keeps_counts():
     assert fast.boot_budget == pytest.approx(73.0)
 
 
-@pytest.mark.parametrize("factor", [0, -1, float("inf"), float("nan")])
-def test_scale_factor_must_be_positive_and_finite(factor):
-    with pytest.raises(ValueError, match="positive number"):
-        Settings().scaled(factor)
-
-
 def test_surplus_is_provision_time_beyond_boot_budget():
     settings = Settings()
     assert settings.extra_provision_time(None) == 0

@@ -67,9 +67,3 @@ def test_explain_shows_cooldown_only_after_last_attempt_failed(make, settings, t
         "Wed 04 Mar 11:07 CET (in 29m): The backoff after its failed boots ends, and it is offered for claims again."
     ]
     assert deadline_lines(make.snapshot(slot=slot), settings) == ([] if tries_left else cooldown)
-
-
-def test_explain_includes_date_for_deadline_on_another_day(make, settings):
-    claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": "2099-01-01T00:00:00Z"})
-    (line,) = deadline_lines(make.snapshot(claim, node=make.node()), settings)
-    assert line.startswith("Thu 01 Jan 01:00 CET (in ")

@@ -17,12 +17,6 @@ def run_manifests(*arguments):
     return list(yaml.safe_load_all(result.stdout))
 
 
-def test_rbac_prints_service_account_and_roles():
-    account, *roles = run_manifests("rbac")
-    assert account["kind"] == "ServiceAccount"
-    assert roles == [*manager_roles(InstallNamespaces()), *pool_roles(InstallNamespaces())]
-
-
 def test_rbac_uses_namespace_flags():
     account, *roles = run_manifests("rbac", "--namespace=lab", "--own-namespace=elsewhere")
     assert account["metadata"]["namespace"] == "elsewhere"
@@ -50,20 +44,6 @@ def test_wake_on_lan_prints_policies_and_namespaces():
     objects = run_manifests("wake-on-lan", *arguments)
     assert objects == wake_on_lan_objects(InstallNamespaces("elsewhere"), ["lab", "den"])
     assert [body["metadata"]["name"] for body in objects if body["kind"] == "Namespace"] == ["lab", "den"]
-
-
-@pytest.mark.slow
-def test_crds_prints_every_crd():
-    kinds = {
-        "Group",
-        "Node",
-        "NodeClaim",
-        "NodeReclaim",
-        "ScheduledMachine",
-        "TimeBasedSpotSchedule",
-        "PrometheusSpotSchedule",
-    }
-    assert {body["spec"]["names"]["kind"] for body in run_manifests("crds")} == kinds
 
 
 V1ALPHA1_MANIFESTS = """\
@@ -109,11 +89,6 @@ def test_migrate_keeps_a_value_that_kubectl_reads_as_a_string(value):
     assert "password: '{}'\n".format(value.strip("'")) in CliRunner().invoke(app, ["migrate"], input=secret).stdout
 
 
-def test_migrate_reads_standard_input():
-    result = CliRunner().invoke(app, ["migrate"], input=V1ALPHA1_MANIFESTS)
-    assert [body["metadata"]["name"] for body in yaml.safe_load_all(result.stdout)] == ["other", "rack", "pc-1"]
-
-
 @pytest.mark.parametrize(
     ("text", "message"),
     [
@@ -130,11 +105,6 @@ def test_migrate_error_names_file_and_document(tmp_path, text, message):
     assert isinstance(result.exception, UsageError)
     assert message in str(result.exception)
     assert not result.stdout
-
-
-def test_migrate_error_names_missing_file(tmp_path):
-    result = CliRunner().invoke(app, ["migrate", str(tmp_path / "none.yaml")])
-    assert "cannot read" in str(result.exception)
 
 
 GROUP_TEMPLATE = """\

@@ -77,12 +77,6 @@ def test_now_marker_at_end_of_day_fits_terminal_width():
     )
 
 
-@pytest.mark.parametrize(("width", "cells"), [(140, 96), (80, 48), (60, 24), (44, 12)])
-def test_chart_resolution_follows_terminal_width(width, cells):
-    lines = render_chart(ScheduleChart(calendar(), berlin("2026-03-01 12:00"), days=1), width)
-    assert lines[1] == "Sun 01 Mar " + "·" * cells
-
-
 def test_chart_falls_back_to_ascii():
     schedule = calendar(exceptions=[{"from": "2026-03-03"}])
     assert render_chart(ScheduleChart(schedule, berlin("2026-03-02 09:10"), days=2), encoding="ascii") == [

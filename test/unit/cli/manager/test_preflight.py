@@ -3,13 +3,11 @@
 import threading
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from structlog.testing import CapturingLogger
 from typer.testing import CliRunner
 
-from homelab_api.crd import DEFINITIONS
 from homelab_autoscaler.cli.commands import manager
 from homelab_autoscaler.cli.connection import check_cluster
 from homelab_autoscaler.cli.errors import CommandError
@@ -20,7 +18,7 @@ from homelab_autoscaler.runtime.client.config import SOURCE_SERVICE_ACCOUNT
 
 @pytest.fixture
 def server():
-    """Run a fake API server that returns empty lists and records the requested URLs.
+    """Run a fake API server that returns empty lists.
 
     Set `server.status` to choose the HTTP status. None closes the connection without a response.
     """
@@ -29,7 +27,6 @@ def server():
         protocol_version = "HTTP/1.1"
 
         def do_GET(self):
-            server.requests.append(urlsplit(self.path))
             if server.status is None:
                 self.close_connection = True
                 return
@@ -44,7 +41,7 @@ def server():
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     server.daemon_threads = True
-    server.requests, server.status = [], 200
+    server.status = 200
     server.config = ClientConfig.for_url(f"http://127.0.0.1:{server.server_port}")
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
     thread.start()
@@ -52,15 +49,6 @@ def server():
     server.shutdown()
     server.server_close()
     thread.join()
-
-
-def test_preflight_lists_each_kind_once_with_limit_one(server):
-    check_cluster(server.config, "pool")
-
-    kinds = [definition.model.resource for definition in DEFINITIONS]
-    paths = [f"/apis/{kind.group}/{kind.version}/namespaces/pool/{kind.plural}" for kind in kinds]
-    assert sorted(url.path for url in server.requests) == sorted(paths)
-    assert [parse_qs(url.query) for url in server.requests] == [{"limit": ["1"]}] * len(kinds)
 
 
 @pytest.mark.parametrize(

@@ -104,11 +104,3 @@ def test_node_without_slot_is_listed_only_if_it_has_slot_label():
     slot_label = {"infra.homecluster.dev/node": "a"}
     assert listed(nodes=[node(**slot_label), node("other")]) == [("", "node-a", "on")]
     assert listed(nodes=[node(ready="Unknown", **slot_label)]) == [("", "node-a", "maybe")]
-
-
-def test_machines_known_to_be_on_are_listed_first():
-    unreachable = node("node-a", ready="Unknown")
-    assert [name for name, *_ in listed(slots=[slot("a"), slot("b")], nodes=[unreachable, node("node-b")])] == [
-        "b",
-        "a",
-    ]

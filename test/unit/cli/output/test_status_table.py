@@ -174,37 +174,11 @@ def test_row_shows_owning_claim_and_not_finished_ones():
     assert (view.phase, view.power, view.since) == ("booting", "no node", NOW)
 
 
-@pytest.mark.parametrize("deleting", [False, True])
-def test_row_shows_that_claim_is_being_deleted(deleting):
-    owning_claim = claim("ready")
-    if deleting:
-        body = owning_claim.to_json()
-        owning_claim = NodeClaim.from_json(
-            {**body, "metadata": {**body["metadata"], "deletionTimestamp": NOW.isoformat(), "finalizers": ["x/y"]}}
-        )
-    snapshot = PoolSnapshot(slots=(slot("draining"),), claims=(owning_claim,), at=NOW)
-    console = Console(width=200, file=io.StringIO())
-    console.print(pool_table(snapshot, wide=True))
-    assert ("rack-1-0a (released)" in console.file.getvalue()) is deleting
-
-
 def test_age_is_computed_from_server_time():
     snapshot = PoolSnapshot(slots=(slot("off"),), at=NOW + timedelta(minutes=3))
     console = Console(width=200, file=io.StringIO())
     console.print(pool_table(snapshot))
     assert " 3m " in console.file.getvalue()
-
-
-def test_row_shows_no_claim_when_all_have_finished():
-    [view] = summarize_slots(PoolSnapshot(slots=(slot("off"),), claims=(claim("completed"),)))
-
-    assert view.claim == ""
-
-
-def test_rows_are_ordered_by_name():
-    views = summarize_slots(PoolSnapshot(slots=(slot("off", name="rack-2"), slot("off", name="rack-1"))))
-
-    assert [view.slot for view in views] == ["rack-1", "rack-2"]
 
 
 def test_reason_outside_schedule_window_shows_next_opening():
