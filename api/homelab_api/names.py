@@ -64,9 +64,7 @@ JOB_TYPE_RECLAIM: Final = "reclaim"
 
 # Finalizers
 FINALIZER_SLOT: Final = f"{GROUP}/slot"
-"""On a slot while the operator may have left its machine on, so that it is powered off before the slot is deleted."""
-FINALIZER_GROUP: Final = f"{GROUP}/group"
-"""On a Group while one of its machines may be on or has an operation running, so its drain settings stay readable."""
+"""On a slot whose machine may be on or whose Node has the operator's taints, so that a deletion can clean up."""
 FINALIZER_MACHINE: Final = f"{GROUP}/machine"
 """On a claim once its startup is committed. The machine may be on, so deleting the claim must power it off."""
 FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"

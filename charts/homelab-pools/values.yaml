@@ -3,7 +3,7 @@
 namespace: homelab-pools
 
 # Keep an object when you remove it from the values or uninstall the release.
-# If this is false, Helm deletes the object. Deleting a machine or its schedule drains the machine and powers it off.
+# If this is false, Helm deletes the object. A deleted machine stays as it is. Deleting only its schedule powers it off.
 keep: true
 
 # Pools by name. Each entry is the spec of a `Group`, plus `machines`, which has the spec of each slot by name.

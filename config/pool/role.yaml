@@ -13,11 +13,9 @@ rules:
   - infra.homecluster.dev
   resources:
   - groups
-  - nodes
   verbs:
   - get
   - list
-  - patch
   - watch
 - apiGroups:
   - infra.homecluster.dev
@@ -28,6 +26,15 @@ rules:
   - nodereclaims/status
   verbs:
   - patch
+- apiGroups:
+  - infra.homecluster.dev
+  resources:
+  - nodes
+  verbs:
+  - get
+  - list
+  - patch
+  - watch
 - apiGroups:
   - infra.homecluster.dev
   resources:

@@ -39,7 +39,6 @@ spec:
       operations:
       - UPDATE
       resources:
-      - groups
       - nodes
       scope: '*'
     - apiGroups:
@@ -97,12 +96,12 @@ spec:
       ? object.metadata.labels : {})))'
     message: the operator can change only the label infra.homecluster.dev/leader of a pod
     reason: Forbidden
-  - expression: '!(request.resource.resource in [''groups'', ''nodes'']) || (variables.new.spec == variables.old.spec
-      && dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'',
-      ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key])
-      && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'',
-      ''resourceVersion''] || key in dyn(object.metadata)))'
-    message: the operator can change only the annotations, finalizers and status of a pool or a slot
+  - expression: '!(request.resource.resource in [''nodes'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key,
+      key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in
+      dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key,
+      key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in
+      dyn(object.metadata)))'
+    message: the operator can change only the annotations, finalizers and status of a slot
     reason: Forbidden
   - expression: '!(request.resource.resource in [''scheduledmachines'']) || (dyn(object.metadata).all(key, key in
       [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata)

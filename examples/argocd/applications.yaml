@@ -36,7 +36,7 @@ spec:
     server: https://kubernetes.default.svc
     namespace: homelab-pools
   syncPolicy:
-    automated: {prune: false}  # deleting a slot powers its machine off
+    automated: {prune: false}  # deleting a schedule powers its machine off
     retry:  # until the operator is installed
       limit: 10
       backoff: {duration: 30s, factor: 2, maxDuration: 3m}

@@ -23,6 +23,6 @@ spec:
   interval: 30m
   wait: true
   timeout: 15m  # must outlast a boot
-  prune: false  # deleting a slot powers its machine off
+  prune: false  # deleting a schedule powers its machine off
   dependsOn:
     - name: homelab-autoscaler

@@ -1,4 +1,4 @@
-"""The Group controller: summarizes a pool in the Group's status and manages the Group's finalizer."""
+"""The Group controller: summarizes a pool in the Group's status."""
 
 from __future__ import annotations
 
@@ -15,7 +15,6 @@ from homelab_api.v2alpha1 import (
     GroupHealth,
     Node,
     NodeClaim,
-    PowerState,
     Reason,
     SlotCondition,
 )
@@ -25,20 +24,15 @@ from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
-from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
-from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.maintenance.conditions import invalid_spec_conditions
-from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.history import has_booted_after
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.provider.template import missing_capacity_message
-from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
-from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
 if TYPE_CHECKING:
@@ -65,18 +59,12 @@ class GroupReconciler:
         self._deps = deps
 
     def reconcile(self, request: Request) -> Result:
-        """Update the Group's finalizer and status."""
+        """Update the Group's status."""
         group = self._deps.cached.groups.get(request.name, request.namespace)
         if group is None:
             return Result()
         slots = self._deps.cached.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
         claims = pool_claims(slots, self._deps.cached.claims)
-        try:
-            if self._sync_finalizer(group, slots, claims):
-                return Result()
-        except ApiError as error:
-            if not error.is_persistent:  # After a denial, update the status anyway.
-                raise
         now = self._deps.clock.now()
         active_freeze = find_active_freeze(group, now)
         self._update_status(group, slots, claims, active_freeze)
@@ -182,38 +170,6 @@ class GroupReconciler:
         message = "power operations have resumed. The time of the freeze does not count towards the deadlines of claims"
         self._deps.recorder.event(group, "Normal", events.UNFROZEN, message)
         return [new_condition(GroupCondition.FROZEN, False, "Unfrozen", message)]
-
-    def _sync_finalizer(self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim]) -> bool:
-        """Keep the finalizer only while a machine of the pool may still need the Group's settings.
-
-        Returns:
-            True if the reconcile should stop, because the Group was patched or is being deleted.
-        """
-        has_finalizer = names.FINALIZER_GROUP in group.metadata.finalizers
-        # A claim holds its machine while the claim is active or the machine may still be on.
-        needed = any(claim.holds_machine for claim in claims) or any(map(self._is_in_use, slots))
-        if has_finalizer and not needed:
-            remaining = [entry for entry in group.metadata.finalizers if entry != names.FINALIZER_GROUP]
-            self._patch_finalizers(group, remaining)
-            return True
-        if needed and not has_finalizer and not group.deleting:
-            self._patch_finalizers(group, [*group.metadata.finalizers, names.FINALIZER_GROUP])
-            return True
-        return group.deleting
-
-    def _is_in_use(self, slot: Node) -> bool:
-        """Return whether the slot's machine may be on, has an operation in progress, or was left drained."""
-        node = self._deps.cached.nodes.get(slot.spec.kubernetes_node_name)
-        pending = PendingShutdown.read(slot)
-        is_node_ready = observed_power(node) is PowerState.ON
-        if (is_suspended(node) or has_powered_off_taint(node)) and not is_node_ready:
-            # A kept node stays drained, and its slot keeps the finalizer, while the machine is off.
-            return pending is not None and pending.is_pending
-        has_finalizer_or_lock = names.FINALIZER_SLOT in slot.metadata.finalizers or read_lock(slot) is not None
-        return has_finalizer_or_lock or is_node_ready or has_drain_changes(node)
-
-    def _patch_finalizers(self, group: Group, finalizers: list[str]) -> None:
-        patch_metadata(self._deps.client, group, {"finalizers": finalizers or None})
 
 
 def write_group_status(deps: ControllerDependencies, group: Group, status: JsonObject) -> None:

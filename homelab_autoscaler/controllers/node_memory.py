@@ -73,7 +73,7 @@ class NodeMemoryReconciler:
             if node is not None and (
                 patch := drift_patch(node, snapshot.slot, snapshot.group, snapshot.owning_claim)
                 or pool_change_patch(node, snapshot.slot, snapshot.group)
-                or on_demand_taint_patch(node, snapshot.slot, snapshot.group)
+                or on_demand_taint_patch(node, snapshot.group)
             ):
                 limit = TokenBucket(1 / _DRIFT_INTERVAL_SECONDS, _DRIFT_BURST, deps.clock)
                 if not self._drift_limits.setdefault(request, limit).try_take():

@@ -88,8 +88,8 @@ MANAGER_PERMISSIONS: Final = (
         PermissionScope.POOLS,
         _INFRA_GROUP,
         "groups",
-        ("get", "list", "patch", "watch"),
-        "informer; uncached check; finalizer",
+        ("get", "list", "watch"),
+        "informer; uncached check",
     ),
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "groups/status", ("patch",), "status updates"),
     Permission(

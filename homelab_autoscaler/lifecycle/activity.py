@@ -113,7 +113,7 @@ def reported_wait(slot: Node) -> Condition | None:
 def must_pods_leave(snapshot: SlotSnapshot, operator: SourceState) -> bool:
     """Return whether the node is drained even while it is in use, because no pod could keep the machine on."""
     slot = snapshot.slot
-    if slot.deleting or is_under_test(slot) or operator.schedule_objection(snapshot, None):
+    if is_under_test(slot) or operator.schedule_objection(snapshot, None):
         return True
     return snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NONE, Taker.USER}
 

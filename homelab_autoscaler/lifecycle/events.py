@@ -23,6 +23,7 @@ DRAIN_TIMED_OUT: Final = "DrainTimedOut"
 CORDON_DENIED: Final = "CordonDenied"
 CORDON_RESTORED: Final = "CordonRestored"
 UNCORDON_DENIED: Final = "UncordonDenied"
+NODE_LEFT_CORDONED: Final = "NodeLeftCordoned"
 NODE_DELETION_DENIED: Final = "NodeDeletionDenied"
 VOLUMES_ATTACHED: Final = "VolumesAttached"
 NODE_PROTECTED: Final = "NodeProtected"  # A shutdown or reclaim was rejected, because the node is protected.

@@ -65,7 +65,7 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     """
     snapshot, operator = inputs.snapshot, inputs.operator
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
-    is_withheld = slot.deleting or is_under_test(slot) or snapshot.keep_off or snapshot.is_shed or snapshot.is_reclaimed
+    is_withheld = is_under_test(slot) or snapshot.keep_off or snapshot.is_shed or snapshot.is_reclaimed
     needs_retry = snapshot.takeover.awaits_delayed_stop(snapshot.node, snapshot.now, inputs.settings)
     if is_withheld or needs_retry or snapshot.identity.wrong_machine_message:
         return None

@@ -51,7 +51,7 @@ def may_window_end_reclaim(snapshot: SlotSnapshot) -> bool:
 def kept_on_until(snapshot: SlotSnapshot, record: PowerOnRecord) -> datetime | None:
     """Return until when `manualPowerOn.keepFor` keeps the machine on, or None if it does not."""
     duration = keep_for(snapshot)
-    if duration is None or record.state is not PowerOnState.BY_USER or record.since is None or snapshot.slot.deleting:
+    if duration is None or record.state is not PowerOnState.BY_USER or record.since is None:
         return None
     until = record.since + duration
     return until if snapshot.now < until and record.immediate_restarts < _IMMEDIATE_RESTART_LIMIT else None
@@ -73,7 +73,7 @@ def failed_claim_name(snapshot: SlotSnapshot, record: PowerOnRecord) -> str:
         name, reason, finished_at = summary.name, summary.reason, summary.finished_at
     else:
         return ""
-    if not record.is_manual or reason not in STARTUP_FAILURES or finished_at is None or snapshot.slot.deleting:
+    if not record.is_manual or reason not in STARTUP_FAILURES or finished_at is None:
         return ""
     return name if record.since is None or finished_at >= record.since else ""
 

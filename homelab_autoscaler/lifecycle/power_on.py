@@ -137,7 +137,7 @@ def _is_manual_boot_overridden(facts: _Facts) -> bool:
     is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
     if not snapshot.has_pending_shutdown and not is_deleted_since_power_on:
         return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
-    reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
+    reason = end_reason(claim) if claim.deleting else None
     has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
     is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
     return is_time_up or is_power_off_demanded(snapshot)
@@ -460,8 +460,7 @@ def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
     """Return whether a user's instruction that still applies requires the machine to be off."""
     claim = snapshot.owning_claim
     is_kept_off = snapshot.keep_off and claim and claim.deleting and end_reason(claim) is Reason.KEPT_OFF
-    # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
-    is_released = not snapshot.slot.deleting and claim and (is_released_by_user(claim) or is_kept_off)
+    is_released = claim and (is_released_by_user(claim) or is_kept_off)
     return bool(is_released) or is_kill_switch_on(snapshot) or snapshot.takeover.is_forced
 
 

@@ -18,7 +18,7 @@ from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observatio
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.depends_on import HostRecord
-from homelab_autoscaler.slot.freeze import ActiveFreeze, FreezeCause, find_active_freeze
+from homelab_autoscaler.slot.freeze import GROUP_MISSING, ActiveFreeze, FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.future_times import TOLERANCE, is_far_ahead
 from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
 from homelab_autoscaler.slot.leftovers import describe_leftover
@@ -47,7 +47,7 @@ class SlotObjects:
 
     Attributes:
         slot: The slot.
-        group: The slot's pool. None if the slot names no Group or the Group does not exist.
+        group: The slot's pool. None if the slot names no Group, or the Group is missing or being deleted.
         claims: All claims for the slot, including terminal ones.
         reclaim: The slot's NodeReclaim, if there is one.
         node: The Kubernetes Node that the machine's kubelet registered.
@@ -125,6 +125,8 @@ class SlotObjects:
     @cached_property
     def freeze(self) -> ActiveFreeze | None:
         """The freeze that forbids powering, draining and cordoning the machine, or None."""
+        if self.group is None:
+            return GROUP_MISSING
         return find_active_freeze(self.group, self.now) or self.clock_freeze
 
     @cached_property
@@ -140,7 +142,7 @@ class SlotObjects:
         message = (
             f"machine {slot.name} is frozen, because its last event is at {format_time(latest)}, which is in the "
             "future. If the cluster's clock is right now, create the slot again with "
-            "`kubectl replace --force -f SLOT_MANIFEST`. That ends its claims, and the machine counts as new"
+            "`kubectl replace --force -f SLOT_MANIFEST`. That ends its claims, so a running machine may then power off"
         )
         return ActiveFreeze(FreezeCause.TIME_IN_FUTURE, message, until=latest - TOLERANCE)
 

@@ -78,7 +78,7 @@ class SlotSnapshot(SlotObjects):
     def accepts_dependents(self) -> bool:
         """Whether the machine is usable, and has a ready claim that is not about to end."""
         claim = self.owning_claim
-        if self.slot.deleting or self.keep_off or self.power_cut or self.is_reclaimed or is_under_test(self.slot):
+        if self.keep_off or self.power_cut or self.is_reclaimed or is_under_test(self.slot):
             return False
         return claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY and self.is_usable
 
@@ -153,11 +153,6 @@ class SlotSnapshot(SlotObjects):
             return False  # The latest Job did not even try to reach the machine.
         if any(is_requested_by(job, claim.uid) for job in self._shutdown_jobs):
             return not self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
-        # `job_lost_reason` normally explains a Job that disappeared. While the shutdown is still in progress, it is set
-        # only if the namespace is terminating, where no Job can be created.
-        cannot_create_job = record.in_progress and bool(record.job_lost_reason)
-        if cannot_create_job and record.claim_uid == claim.uid and record.recent_shutdown_times:
-            return self.now >= record.recent_shutdown_times[-1] + timedelta(seconds=self.power_off_wait)
         last_attempt_at = claim.status.last_shutdown_attempt_at
         return last_attempt_at is not None and self.now >= last_attempt_at + timedelta(seconds=self.power_off_wait)
 

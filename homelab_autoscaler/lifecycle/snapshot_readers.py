@@ -81,8 +81,11 @@ def group_of_slot(slot: Node) -> Iterable[str]:
 class SnapshotReader(Protocol):
     """A source of slot snapshots."""
 
-    def read(self, namespace: str, name: str) -> SlotSnapshot | None:
-        """Return a snapshot of the slot, or None if the slot does not exist."""
+    def read(self, namespace: str, name: str, *, include_deleted: bool = False) -> SlotSnapshot | None:
+        """Return a snapshot of the slot, or None if the slot does not exist.
+
+        A slot that is being deleted counts as missing, unless `include_deleted` is set. Such a Group always does.
+        """
 
 
 def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: CoreNode | None) -> Heartbeat:
@@ -100,6 +103,10 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
     if is_pending_or_booting:
         return Heartbeat.UNKNOWN
     return heartbeats.read(node, verify_lease=claim is not None)
+
+
+def _unless_deleted(group: Group | None) -> Group | None:
+    return None if group is None or group.deleting else group
 
 
 def _awaits_probe(slot: Node, probed_slots: ProbedSlots | None) -> bool:
@@ -139,17 +146,17 @@ class CachedSnapshotReader:
         self._clock = clock
         self._power_off_wait = power_off_wait
 
-    def read(self, namespace: str, name: str) -> SlotSnapshot | None:
-        """Return a snapshot of the slot, or None if the slot does not exist."""
+    def read(self, namespace: str, name: str, *, include_deleted: bool = False) -> SlotSnapshot | None:
+        """See `SnapshotReader.read`."""
         slot = self._slots.get(name, namespace)
-        if slot is None:
+        if slot is None or (slot.deleting and not include_deleted):
             return None
         claims = tuple(self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
         claim = claim_if_responsible(find_owning_claim(claims))
         node = node_for_claim(self._heartbeats, slot, claim, self._nodes.get(recorded_node_name(claim, slot)))
         return SlotSnapshot(
             slot=slot,
-            group=self._groups.get(slot.group, namespace) if slot.group else None,
+            group=_unless_deleted(self._groups.get(slot.group, namespace)) if slot.group else None,
             claims=claims,
             reclaim=self._reclaims.get(name, namespace),
             node=node,
@@ -200,13 +207,13 @@ class UncachedSnapshotReader:
         self._clock = clock
         self._power_off_wait = power_off_wait
 
-    def read(self, namespace: str, name: str) -> SlotSnapshot | None:
-        """Return a snapshot of the slot, or None if the slot does not exist.
+    def read(self, namespace: str, name: str, *, include_deleted: bool = False) -> SlotSnapshot | None:
+        """See `SnapshotReader.read`.
 
         The NodeReclaim is read after the slot, claims, Node and Jobs, so a reclaim created during those reads is seen.
         """
         slot = get_or_none(self._client, Node, name, namespace)
-        if slot is None:
+        if slot is None or (slot.deleting and not include_deleted):
             return None
         claims = tuple(list_claims_for_slots(self._client, namespace, {name}))
         claim = claim_if_responsible(find_owning_claim(claims))
@@ -216,7 +223,7 @@ class UncachedSnapshotReader:
         schedules = tuple(self._list_schedules(slot))
         return SlotSnapshot(
             slot=slot,
-            group=get_or_none(self._client, Group, slot.group, namespace),
+            group=_unless_deleted(get_or_none(self._client, Group, slot.group, namespace)),
             claims=claims,
             node=node,
             jobs=tuple(jobs),

@@ -34,6 +34,7 @@ class FreezeCause(StrEnum):
     """The reason why a pool is frozen."""
 
     FROZEN = "Frozen"
+    GROUP_NOT_FOUND = "GroupNotFound"
     UNREADABLE = "FreezeUnreadable"
     NEWER_SCHEMA = "NewerSchema"
     TIME_IN_FUTURE = "TimeInFuture"
@@ -90,6 +91,10 @@ class ActiveFreeze:
     def describe(self, effect: str) -> str:
         """Return a condition message with the cause, the sentence `effect` and the fix."""
         return ". ".join(part for part in (self.message, effect, self.fix) if part)
+
+
+GROUP_MISSING: Final = ActiveFreeze(FreezeCause.GROUP_NOT_FOUND, "the slot has no Group")
+"""A slot is frozen while it has no Group, so that deleting a Group leaves its machines as they are."""
 
 
 def find_active_freeze(group: Group | None, now: datetime) -> ActiveFreeze | None:

@@ -10,7 +10,7 @@ in the patch that releases the lock after the shutdown. `needs_shutdown` applies
 finalizer, and `find_orphaned_shutdown` applies after that.
 
 The `*_annotation` functions return the annotation changes for such a patch. `with_finalizer` and `without_finalizer`
-handle the slot's own finalizer, which keeps a deleted slot until its machine is off.
+handle the slot's own finalizer, which keeps a deleted slot until its Jobs, Node and claims are cleaned up.
 
 If a user removes the annotation, the claim's finalizer is the only record left. See docs/design/crash-safety.md.
 """
@@ -197,11 +197,8 @@ def removed_annotation(slot: Node) -> dict[str, str | None]:
 
 
 def with_finalizer(slot: Node) -> list[str] | None:
-    """Return the slot's finalizers including the operator's, or None if there is nothing to change.
-
-    Kubernetes does not allow adding a finalizer to an object that is being deleted.
-    """
-    if slot.deleting or names.FINALIZER_SLOT in slot.metadata.finalizers:
+    """Return the slot's finalizers including the operator's, or None if the slot already has it."""
+    if names.FINALIZER_SLOT in slot.metadata.finalizers:
         return None
     return [*slot.metadata.finalizers, names.FINALIZER_SLOT]
 

@@ -185,7 +185,6 @@ def test_broken_slot_is_degraded_until_git_fixes_it(argo, world, name):
 
 def test_argo_cd_reverts_a_manual_change_and_removes_what_git_deletes(argo, world, name):
     pool, (group, slot) = world.pool(), example_pool(world, name)
-    del slot["spec"]["killIfCommands"]  # A PC that its owner has powered on would stay on.
     write(argo, name, group, slot)
     argo.add_pools(name)
 
@@ -197,7 +196,7 @@ def test_argo_cd_reverts_a_manual_change_and_removes_what_git_deletes(argo, worl
     argo.push(name)
     assert world.client.get(Group, name, POOLS_NAMESPACE).spec.wake_on_demand is None
     assert pool.slot_or_none(name) is None
-    assert world.commands(name) == ["off"]
+    assert world.commands(name) == []
 
 
 def test_field_deleted_in_git_disappears_after_init(argo, world, name, sync_options):

@@ -96,7 +96,7 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         with pytest.raises(helm.HelmError, match="would delete the CRDs"):
             releases.upgrade(CHART, MANAGER, without_crds, **WAIT)
 
-        # A pending pod powers a machine on, an upgrade keeps the CA bundle, and deleting the slot powers it off.
+        # A pending pod powers a machine on, an upgrade keeps the CA bundle, and deleting the slot leaves it on.
         world.create_prerequisites()
         template = {"capacity": {"cpu": "4", "memory": "8Gi"}, "labels": {"work": "here"}}
         pool.create_group(template=template, nodeReadinessTaints=[{"key": STARTUP_TAINT, "effect": "NoSchedule"}])
@@ -116,11 +116,7 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
             pool.until("the taint warning is cleared", lambda: not unknown_taints(world))
             pool.delete_slot(machine)
             pool.until("the slot is deleted", lambda: pool.slot_or_none(machine) is None)
-            pool.until(
-                "the Group has no finalizer",
-                lambda: not world.client.get(Group, "pool", POOLS_NAMESPACE).metadata.finalizers,
-            )
-            assert world.commands(machine) == ["on", "off"]
+            assert world.commands(machine) == ["on"]
         assert "forbidden" not in world.log().lower()
 
         # A downgrade must leave the CRDs alone, so that slots keep their newer fields.

@@ -247,8 +247,7 @@ def test_token_changes_only_the_leader_label_of_a_pod(thief):
 
 def test_token_cannot_change_pools_or_the_events_of_others(thief, admin):
     path = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}/groups/pool"
-    assert outcome(thief, "PATCH", path, {"metadata": {"annotations": {"a": "b"}}}) == ACCEPTED
-    assert outcome(thief, "PATCH", path, {"spec": {"nodeLabels": {"a": "b"}}}) == FIELDS_POLICY
+    assert outcome(thief, "PATCH", path, {"metadata": {"annotations": {"a": "b"}}}) == RBAC
     events = "/api/v1/namespaces/default/events"
     event = {"metadata": {"name": "token"}, "involvedObject": {"kind": "Node", "name": "token-worker"}}
     assert outcome(thief, "POST", events, {**event, "reportingComponent": MANAGER}) == ACCEPTED

@@ -1,4 +1,4 @@
-{{- /* Blocks the uninstall while the operator is still needed to power machines off or to remove finalizers. */}}
+{{- /* Blocks the uninstall while the operator is still needed to clean up nodes and remove finalizers. */}}
 {{- define "homelab-autoscaler.check.metadata" -}}
 name: homelab-autoscaler-uninstall-check
 labels:
@@ -84,7 +84,6 @@ spec:
           command: [homelab-autoscaler, uninstall-check]
           args:
             - --own-namespace={{ .Release.Namespace }}
-            - --deployment={{ include "homelab-autoscaler.fullname" . }}
             - --helm-revision={{ .Release.Name }} {{ .Release.Revision }}
           env: {{ toJson .Values.extraEnv }}
           terminationMessagePolicy: FallbackToLogsOnError

@@ -12,11 +12,9 @@ rules:
   - infra.homecluster.dev
   resources:
   - groups
-  - nodes
   verbs:
   - get
   - list
-  - patch
   - watch
 - apiGroups:
   - infra.homecluster.dev
@@ -27,6 +25,15 @@ rules:
   - nodereclaims/status
   verbs:
   - patch
+- apiGroups:
+  - infra.homecluster.dev
+  resources:
+  - nodes
+  verbs:
+  - get
+  - list
+  - patch
+  - watch
 - apiGroups:
   - infra.homecluster.dev
   resources:

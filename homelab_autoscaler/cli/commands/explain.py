@@ -122,7 +122,7 @@ def _explain_machine(cluster: Cluster, name: str) -> Explanation:
         return snapshot and replace(snapshot, schedules=tuple(list_slot_schedules(client, slot)))
 
     snapshot = read(target)
-    if snapshot is None:  # The slot was deleted after the lookup above.
+    if snapshot is None:  # The slot is being deleted, or was deleted after the lookup above.
         raise cluster.not_found("machine", name, [])
     slot_schedules = SlotSchedules(ScheduleStateCache())
     schedule_text = slot_schedules.describe(snapshot.schedules, snapshot.now)

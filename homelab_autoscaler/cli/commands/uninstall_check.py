@@ -7,13 +7,11 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import CUSTOM_RESOURCES, ContextOption, KubeconfigOption, open_cluster
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING
-from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.snapshot import list_if_served
 
@@ -22,26 +20,12 @@ if TYPE_CHECKING:
 
 _MAX_LISTED: Final = 20
 _UNINSTALL_INSTRUCTIONS: Final = """
-To power off the machines in namespace {pools}, delete them and wait:
+Delete the objects in namespace {pools}. Every machine stays as it is, so first power on those that you still need.
 
-  kubectl -n {pools} delete scheduledmachines,nodes.infra.homecluster.dev --all
-
-Or, to leave them on, stop the operator and remove the finalizers:
-
-  kubectl -n {own} scale deployment/{deployment} --replicas=0
-  selector=$(kubectl -n {own} get deployment/{deployment} --subresource=scale -o 'jsonpath={{.status.selector}}')
-  kubectl -n {own} wait pod -l "$selector" --for=delete --timeout=5m &&
-  for kind in scheduledmachines nodereclaims nodeclaims nodes.infra.homecluster.dev groups.infra.homecluster.dev; do
-    kubectl -n {pools} get $kind -o name | xargs -r -I{{}} kubectl -n {pools} patch {{}} --type=merge \
--p '{{"metadata":{{"finalizers":null}}}}'
-    kubectl -n {pools} delete $kind --all
-  done
-
-Before you uninstall, save the list of machines that are still on:
-
-  homelab-autoscaler status --on --namespace {pools}
+  kubectl -n {pools} delete groups.infra.homecluster.dev,nodes.infra.homecluster.dev,nodereclaims,scheduledmachines \
+--all
 """
-"""A template. `pools` is a namespace with remaining objects, and `own` is the manager's namespace."""
+"""A template. `pools` is a namespace with remaining objects."""
 _HELM_INSTRUCTIONS: Final = """\
 The operator is still running, but Helm now has the status "uninstalling" and rejects upgrades. Run `helm uninstall`
 again when these objects are gone. Or, to keep the operator, run:
@@ -53,7 +37,6 @@ again when these objects are gone. Or, to keep the operator, run:
 def uninstall_check(
     *,
     own_namespace: Annotated[str, typer.Option(help="The operator's namespace.")] = names.DEFAULT_NAMESPACE,
-    deployment: Annotated[str, typer.Option(help="The name of the operator's Deployment.")] = MANAGER,
     helm_revision: Annotated[str, typer.Option(hidden=True)] = "",  # The chart's hook passes "RELEASE REVISION".
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
@@ -87,7 +70,6 @@ def uninstall_check(
             )
             if _needs_manager(obj)
         ]
-        pools = list_if_served(cluster.client, Group, namespace)
     if not remaining:
         typer.echo("No objects depend on the operator. You can uninstall it.")
         return
@@ -96,20 +78,15 @@ def uninstall_check(
         typer.echo(f"{obj.resource.group_resource} {obj.namespace}/{obj.name}")
     if len(remaining) > _MAX_LISTED:
         typer.echo(f"and {len(remaining) - _MAX_LISTED} more")
-    if any(pool.reports_connected_autoscaler for pool in pools):
-        typer.echo("\nFirst stop Cluster Autoscaler, which would request machines again.")
     for pools_namespace in sorted({obj.namespace for obj in remaining}):
-        instructions = _UNINSTALL_INSTRUCTIONS.format(pools=pools_namespace, own=own_namespace, deployment=deployment)
-        typer.echo(as_invoked(instructions))
+        typer.echo(_UNINSTALL_INSTRUCTIONS.format(pools=pools_namespace))
     if helm_revision:
         typer.echo(_HELM_INSTRUCTIONS.format(revision=helm_revision, own=own_namespace))
-    raise CommandError(
-        "do not uninstall yet. Only the operator powers off these machines and removes these finalizers."
-    )
+    raise CommandError("do not uninstall yet. Only the operator can clean up after these objects.")
 
 
 def _needs_manager(obj: KubeObject) -> bool:
-    """Return whether the object is a slot or active claim, whose machine may be on, or has a finalizer to remove."""
+    """Return whether the object is a slot or active claim, which can get a finalizer, or has one."""
     return isinstance(obj, Node) or (isinstance(obj, NodeClaim) and obj.active) or bool(obj.metadata.finalizers)
 
 

@@ -247,7 +247,7 @@ def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: date
 def find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:
     """Return the reason and message if the claim must fail now, or None.
 
-    The causes are a newer claim, a reclaim, the slot's deletion and, before the startup begins, an invalid spec.
+    The causes are a newer claim, a reclaim and, before the startup begins, an invalid spec.
     """
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.uid != claim.uid:
@@ -258,8 +258,6 @@ def find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot,
     if snapshot.reclaim is not None and not snapshot.is_returning:
         reclaim_reason = snapshot.reclaim.spec.reason or "no reason given"
         return Failure(Reason.EMERGENCY_RECLAIM, f"the owner reclaimed the machine: {reclaim_reason}")
-    if snapshot.slot.deleting and not claim.deleting:
-        return Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
     if claim.phase is ClaimPhase.PENDING and not claim.committed:
         invalid_field = next(invalid_claim_fields(claim), None)
         if invalid_field is not None and not found_machine_running(snapshot):

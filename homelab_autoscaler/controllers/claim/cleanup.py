@@ -213,9 +213,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.active:
         return _hand_over(deps, snapshot, claim, owning_claim)
-    # If a reclaimed slot is being deleted, the operator will never power its machine off, however the claim ended.
-    owner_keeps_machine = snapshot.reclaim is not None and snapshot.slot.deleting
-    if owner_keeps_machine or claim.status.reason is Reason.EMERGENCY_RECLAIM:
+    if claim.status.reason is Reason.EMERGENCY_RECLAIM:
         return _finalize_after_reclaim(deps, snapshot, claim)
     # A PowerButton reclaim takes the place of the claim's shutdown.
     left_to_owner = snapshot.reclaim is not None and snapshot.reclaim.spec.source is ReclaimSource.POWER_BUTTON
@@ -249,11 +247,8 @@ def _hand_over(
 
 
 def _finalize_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Remove the finalizer after the reclaim ends. Report PowerUnknown if the machine only seems to be off.
-
-    If the slot is being deleted, the owner keeps the machine permanently and there is nothing to wait for.
-    """
-    if snapshot.is_reclaimed and not snapshot.slot.deleting:
+    """Remove the finalizer after the reclaim ends. Report PowerUnknown if the machine only seems to be off."""
+    if snapshot.is_reclaimed:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if snapshot.power is PowerState.OFF and snapshot.claim_needs_shutdown(claim):
         _report_power_unknown(deps, snapshot, "the machine was reclaimed before its shutdown was confirmed")
@@ -321,6 +316,16 @@ def _close_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot
         else pending_shutdown.removed_annotation(snapshot.slot)
     )
     patch_metadata(deps.client, snapshot.slot, {"annotations": annotation_patch})
+
+
+def delete_claim_of_deleted_slot(deps: ControllerDependencies, claim: NodeClaim) -> None:
+    """End and delete the claim without a shutdown. A new slot with the same name then counts as never used."""
+    if claim.active:
+        message = f"slot {claim.slot_name} was deleted, so its machine stays as it is"
+        claim = deps.claim_status.fail(claim, Reason.SLOT_DELETED, message)
+    if claim.committed:
+        _remove_finalizer(deps, claim)
+    delete_claim(deps, claim)
 
 
 def _remove_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:

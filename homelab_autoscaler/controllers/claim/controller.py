@@ -5,17 +5,20 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api import names
-from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode, Job
 from homelab_api.partial import UNKNOWN_NAME
-from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, Reason
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.controllers.claim.active import ending_intent, reconcile_active
-from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
+from homelab_autoscaler.controllers.claim.cleanup import (
+    delete_claim,
+    delete_claim_of_deleted_slot,
+    reconcile_finished,
+    ttl_seconds,
+)
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
 from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
-from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none, patch_metadata
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -81,53 +84,34 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
 def _must_be_left_alone(snapshot: SlotSnapshot | None, claim: NodeClaim) -> bool:
     """Return whether the claim or its slot's node name cannot be parsed, so that the claim could be ended wrongly.
 
-    A claim that has to end anyway is still processed: it is released or finished, or its slot is reclaimed or deleted.
+    A claim that has to end anyway is still processed: it is released or finished, or its slot is reclaimed.
     """
     if not claim.wants_machine:
         return False
     if snapshot is None:
         return claim.slot_name == UNKNOWN_NAME
     is_unreadable = bool(claim.spec.unsupported_reason) or snapshot.node_name == UNKNOWN_NAME
-    return is_unreadable and snapshot.reclaim is None and not snapshot.slot.deleting
+    return is_unreadable and snapshot.reclaim is None
 
 
 def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime | None:
     """Handle a claim whose slot is missing, and return when to reconcile it again, if there is a specific time.
 
-    An active claim fails. A committed claim keeps its finalizer until a user sets the abandon annotation, because its
-    machine may still be on. Any other claim is deleted after its TTL.
+    A claim that never had a slot fails, and is deleted after its TTL.
     """
-    if get_or_none(deps.client, Node, claim.slot_name, claim.namespace):  # The cache has not seen the slot yet.
+    # The cache has not seen a new slot yet, or the slot controller is finalizing a deleted one.
+    if get_or_none(deps.client, Node, claim.slot_name, claim.namespace):
         return now + timedelta(seconds=deps.settings.requeue_delay)
+    has_slot_owner = any(reference.kind == "Node" for reference in claim.metadata.owner_references)
+    if claim.committed or claim.phase is ClaimPhase.READY or has_slot_owner:
+        delete_claim_of_deleted_slot(deps, claim)
+        return None
     if claim.active:
         message = (
             f'spec.slotRef.name: slot "{claim.slot_name}" does not exist in namespace "{claim.namespace}". Create the '
             "slot, then create the claim again"
         )
-        # A claim that became ready, or has an owner reference to a slot (kind `Node`), must have had a slot.
-        slot_never_existed = claim.is_starting_up and all(
-            reference.kind != "Node" for reference in claim.metadata.owner_references
-        )
-        reason = Reason.INVALID_SLOT if slot_never_existed else Reason.SLOT_DELETED
-        deps.claim_status.fail(claim, reason, message)
-        return None
-    if claim.committed:
-        is_abandoned = claim.metadata.annotations.get(names.ANNOTATION_ABANDON) == claim.uid
-        if is_abandoned:
-            finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
-            patch_metadata(deps.client, claim, {"finalizers": finalizers or None})
-            return None
-        deps.claim_status.set_conditions(
-            claim,
-            new_condition(
-                ClaimCondition.NEEDS_HUMAN,
-                True,
-                "SlotNotFound",
-                f"slot {claim.slot_name} no longer exists, so the operator cannot power off its machine. Power it off "
-                f"manually, then run `kubectl annotate nodeclaim {claim.name} -n {claim.namespace} "
-                f"{names.ANNOTATION_ABANDON}={claim.uid}`",
-            ),
-        )
+        deps.claim_status.fail(claim, Reason.INVALID_SLOT, message)
         return None
     finished_at = claim.status.finished_at or now
     retention_seconds = max(ttl_seconds(deps.settings, claim), deps.settings.min_claim_ttl)

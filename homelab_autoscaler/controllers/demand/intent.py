@@ -89,7 +89,7 @@ class DemandIntent:
     def _keep_needed_machine(self, inputs: IntentInput) -> ClaimRequest | None:
         """Request a running machine that a pod names or mounts."""
         snapshot, slot, group = inputs.snapshot, inputs.snapshot.slot, inputs.snapshot.group
-        if group is None or group.spec.wake_on_demand is None or group.deleting or not snapshot.is_running:
+        if group is None or group.spec.wake_on_demand is None or not snapshot.is_running:
             return None
         last = snapshot.owning_claim or slot.status.last_claim
         if not snapshot.is_usable and (snapshot.node or (last and last.phase is ClaimPhase.FAILED)):
@@ -137,7 +137,7 @@ def _is_up_after_failed_boot(inputs: IntentInput) -> bool:
 def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:
     """Request a running machine whose claim ends, if the pool would otherwise fall below its `minSize`."""
     snapshot, group, claim = inputs.snapshot, inputs.snapshot.group, inputs.snapshot.owning_claim
-    if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
+    if group is None or group.uses_cluster_autoscaler or snapshot.power_cut is not None:
         return None
     may_hand_over = (claim is not None and claim.active) or stays_on_for_pods(snapshot, inputs.settings)
     if not may_hand_over or not snapshot.is_usable or snapshot.node is None:

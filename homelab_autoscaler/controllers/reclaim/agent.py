@@ -146,7 +146,7 @@ def reclaim_patterns(snapshot: SlotSnapshot) -> tuple[str, ...]:
 
 def _should_run_agent(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine is reclaimable and is in its pool or returning to it."""
-    if not snapshot.is_reclaimable or snapshot.slot.deleting:
+    if not snapshot.is_reclaimable:
         return False
     return not snapshot.is_reclaimed or snapshot.is_returning
 

@@ -182,7 +182,7 @@ def update_shared_devices(deps: Dependencies, slot: Node) -> bool:
     """Bring a slot's `shared-devices` annotation up to date. Return True if the slot was patched."""
     conflicts = []
     for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
-        other = deps.snapshots.read(conflict.other.namespace, conflict.other.name)
+        other = deps.snapshots.read(conflict.other.namespace, conflict.other.name, include_deleted=True)
         if other is None or other.is_reclaimed or other.may_be_running:
             conflicts.append(conflict)
     record = shared_device_record(

@@ -48,16 +48,13 @@ def find_config_error(
     if snapshot.unsupported_spec:  # This comes first, because the other checks would see placeholder values.
         consequence = "is treated as on" if slot.spec.unsupported_reason else "is not powered on or off"
         message = f"{snapshot.unsupported_spec}, so the machine {consequence}. {UNREADABLE_FIX}"
-        if slot.deleting:
-            message += f". To delete the slot anyway, annotate it with {names.ANNOTATION_ABANDON}={slot.uid}"
         return new_condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", message)
     if name_violation := protection.name_violation(snapshot.node_name):
         message = f"spec.kubernetesNodeName: {name_violation}. Change the name, or add a pattern"
         return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNotAllowed", message)
     if slot.group_conflict:
         return new_condition(SlotCondition.INVALID_SLOT, True, "GroupLabelsDiffer", slot.group_conflict)
-    # A slot that is being deleted must still be shut down, so the slot controller gives it a default Group.
-    if not slot.group and not slot.deleting:
+    if not slot.group:
         return new_condition(
             SlotCondition.UNKNOWN_GROUP,
             True,

@@ -8,14 +8,14 @@ second controller that follows the operation to its end. See docs/design/state-m
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeObjects, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
@@ -96,12 +96,9 @@ def instead_of_shutdown(alternative: Alternative, step: Step) -> Stage:
 
 STAGES: Final = (
     Stage(when=lambda snapshot, _: snapshot.awaits_probe, steps=(stop_and_requeue,), then=END),
-    # The steps below would add a finalizer, and deleting the slot would then power its machine off.
     Stage(when=lambda snapshot, _: bool(snapshot.leftover_message), steps=(status.report_leftover,), then=END),
     Stage(steps=(pause_drain,), on_stop=END),
     Stage(steps=(hosts.report_unavailable_host,)),
-    # A deleted slot whose machine may still be on continues below, and is shut down like any other.
-    Stage(when=lambda snapshot, _: snapshot.slot.deleting, steps=(finalizer.finalize,), on_stop=END),
     # These steps come before `check_config`, because a misconfigured or reclaimed slot needs them too.
     Stage(
         steps=(
@@ -192,10 +189,11 @@ class SlotReconciler:
     def reconcile(self, request: Request) -> Result:
         """Reconcile one slot."""
         deps = self._deps
-        snapshot = deps.snapshots.read(request.namespace, request.name)
+        snapshot = deps.snapshots.read(request.namespace, request.name, include_deleted=True)
         if snapshot is None:
             return finalizer.delete_orphaned_reclaim(deps, request)
-        snapshot = _with_fallback_group(snapshot) if snapshot.slot.deleting else snapshot
+        if snapshot.slot.deleting:
+            return finalizer.finalize(deps, snapshot)
         result, target = CONTINUE, ContinueAt.NEXT_STAGE
         for stage in STAGES[:-1]:
             if target is ContinueAt.NEXT_STAGE and stage.when(snapshot, result):
@@ -223,17 +221,6 @@ class SlotReconciler:
                 raise
             return result | StepResult(monitor=needs_monitor(snapshot)), stage.on_denial
         return result, stage.then
-
-
-def _with_fallback_group(snapshot: SlotSnapshot) -> SlotSnapshot:
-    """Use default pool settings if the Group is gone, so that a slot deleted after its Group is still shut down.
-
-    The Node is kept, because the Group may have required that.
-    """
-    if snapshot.group is not None:
-        return snapshot
-    metadata = {"name": snapshot.slot.group, "namespace": snapshot.slot.namespace}
-    return replace(snapshot, group=Group.from_json({"metadata": metadata, "spec": {"nodeObjects": NodeObjects.KEEP}}))
 
 
 def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorReconciler) -> Callable[[Request], None]:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 def update_record(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Store the maintenance record. Remove it if the pool has no maintenance, because it would become outdated."""
-    if snapshot.group is None or snapshot.slot.deleting:
+    if snapshot.group is None:
         return CONTINUE
     record = current_record(snapshot) if snapshot.group.spec.maintenance and snapshot.node_name else None
     if not patch_slot_records(

@@ -48,10 +48,10 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
             warning = "" if snapshot.is_running else _RECLAIMED_WARNING
             return _drop_pending_shutdown(deps, snapshot, warning)
         # Handle the `abandon` annotation here only if the claim is gone or has lost its finalizer, which is what
-        # `orphaned_shutdown` means. Otherwise the claim controller handles it, or `finalizer.py` for a deleted slot.
-        if snapshot.orphaned_shutdown is not None and conditions.is_abandoned(slot) and not slot.deleting:
+        # `orphaned_shutdown` means. Otherwise the claim controller handles it.
+        if snapshot.orphaned_shutdown is not None and conditions.is_abandoned(slot):
             return _drop_pending_shutdown(deps, snapshot, warning="")
-    finalizers = pending_shutdown.with_finalizer(slot)  # None if the slot already has it or is being deleted.
+    finalizers = pending_shutdown.with_finalizer(slot)  # None if the slot already has it.
     if finalizers is None or not _needs_finalizer(snapshot, pending):
         return CONTINUE
     patch_metadata(deps.client, slot, {"finalizers": finalizers})
@@ -104,7 +104,7 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     metadata: dict[str, object] = {}
     if _is_idle(snapshot):
         annotations |= pending_shutdown.removed_annotation(slot)
-        if names.FINALIZER_SLOT in slot.metadata.finalizers and not slot.deleting:
+        if names.FINALIZER_SLOT in slot.metadata.finalizers:
             metadata["finalizers"] = pending_shutdown.without_finalizer(slot) or None
     if annotations:
         metadata["annotations"] = annotations
@@ -134,7 +134,7 @@ def _needs_node_cleanup(snapshot: SlotSnapshot) -> bool:
 
 
 def _needs_finalizer(snapshot: SlotSnapshot, pending: PendingShutdown | None) -> bool:
-    """Return whether the machine is on without a claim and so needs a shutdown, or may be on because of a claim."""
+    """Return whether the machine may be on, or the Node has a taint that a deletion has to remove."""
     if snapshot.owning_claim is None and snapshot.reclaim is None and snapshot.power is PowerState.ON:
         return True
     if (has_powered_off_taint(snapshot.node) or has_on_demand_taint(snapshot.node)) and not snapshot.namespace_conflict:

@@ -193,11 +193,10 @@ def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
 def leave_to_owner(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Drain the node as for a shutdown, then create a PowerButton reclaim, which ends the claim."""
     ctx, claim = TransitionContext(deps, snapshot), snapshot.owning_claim
-    can_be_claimed = not (snapshot.slot.deleting or snapshot.keep_off)
     if claim is not None and claim.active:
         if manual_power_on.has_outlived_claim(snapshot, deps.settings):
             return CONTINUE  # The claim controller completes the claim first.
-    elif can_be_claimed and deps.operator.schedules.is_claim_due(snapshot.schedules, snapshot.now):
+    elif not snapshot.keep_off and deps.operator.schedules.is_claim_due(snapshot.schedules, snapshot.now):
         return CONTINUE
     if current_drain_start(snapshot) is None and not _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
         return stop_and_requeue(deps, snapshot)
@@ -218,7 +217,7 @@ def taint_sleeping_node(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     record, node = snapshot.power_on_record, snapshot.node
     if record is None or record.reclaimed_boot_stage is not BootStage.STOPPED or node is None:
         return
-    if snapshot.is_reclaimed or snapshot.freeze or snapshot.is_foreign_node or snapshot.slot.deleting:
+    if snapshot.is_reclaimed or snapshot.freeze or snapshot.is_foreign_node:
         return
     if all(taint.key != names.TAINT_RETURNING for taint in node.spec.taints):
         deps.node_writer.try_apply(node, returning_patch(node))
@@ -236,7 +235,7 @@ def reclaim_resumed_machine(deps: ControllerDependencies, snapshot: SlotSnapshot
 
 def _needs_new_reclaim(snapshot: SlotSnapshot) -> bool:
     record = snapshot.power_on_record
-    return record is not None and record.has_resumed and not snapshot.is_reclaimed and not snapshot.slot.deleting
+    return record is not None and record.has_resumed and not snapshot.is_reclaimed
 
 
 def _create_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:

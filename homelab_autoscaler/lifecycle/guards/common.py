@@ -52,8 +52,6 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
         inputs.operation is Operation.START_NODE and job and job.suspended and claim and claim.status.power_requested_at
     ):
         message = "a power-on command was already sent for this claim"
-    elif inputs.operation is Operation.START_NODE and snapshot.slot.deleting:
-        message = "the slot is being deleted"
     elif next_event(snapshot.decision_input(ignore_job_uid=job_uid)) is not inputs.operation:
         message = "the operation is no longer needed"
     else:

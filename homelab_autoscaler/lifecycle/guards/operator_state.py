@@ -137,7 +137,7 @@ class RunningOperatorState(OperatorState):
         for conflict in find_device_conflicts(slot, slots_by_device):
             if not conflict.keeps_device:
                 return conflict
-            other = snapshots.read(conflict.other.namespace, conflict.other.name)
+            other = snapshots.read(conflict.other.namespace, conflict.other.name, include_deleted=True)
             if other and (other.is_reclaimed or (operation is Operation.SHUTDOWN_NODE and other.may_be_running)):
                 return conflict
         return find_former_conflict(slot) if operation is Operation.SHUTDOWN_NODE else None

@@ -119,7 +119,7 @@ def recovering(inputs: GuardInput) -> Blocked | None:
     snapshot = inputs.snapshot
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
     resumed_at = None if snapshot.keep_off else snapshot.unclaimed_since_resume
-    if not (is_recovering or resumed_at) or snapshot.slot.deleting:
+    if not (is_recovering or resumed_at):
         return None
     if power_on.is_power_off_demanded(snapshot):
         return None
@@ -311,8 +311,8 @@ def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
 
 
 def _is_new_slot(snapshot: SlotSnapshot) -> bool:
-    """Return whether the slot was never used, unless it is being deleted or its Node is another slot's machine."""
-    return snapshot.never_used and not snapshot.slot.deleting and not snapshot.identity.wrong_machine_message
+    """Return whether the slot was never used, unless its Node is another slot's machine."""
+    return snapshot.never_used and not snapshot.identity.wrong_machine_message
 
 
 def _has_begun(inputs: GuardInput) -> bool:

@@ -58,7 +58,7 @@ def stop_orphaned_pods(ctx: TransitionContext) -> None:
 
 
 def check_guards(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None) -> Blocked | None:
-    """Evaluate the operation's guards on an uncached snapshot, which is None if the slot is gone."""
+    """Evaluate the operation's guards on an uncached snapshot, which is None if the slot was deleted."""
     if uncached is None:
         return Blocked.without_condition("SlotDeleted", "the slot was deleted", Effect.CANCEL)
     state = ctx.deps.operator.with_uncached_reads()
@@ -111,8 +111,8 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
     if (uncached := deps.uncached_snapshots.read(*ctx.snapshot.key)) is not None:
         with suppress(ConflictError):  # The Node has changed again, which triggers another reconcile.
             stop_job_if_obsolete(deps, uncached)
-    elif operation is Operation.START_NODE:
-        deps.jobs.delete(job)  # Without its slot, nothing would power the machine off again.
+    else:
+        deps.job_stopper.stop(ctx.snapshot, ctx.job)  # The slot has just been deleted.
     return None
 
 

@@ -108,13 +108,12 @@ def has_on_demand_taint(node: CoreNode | None) -> bool:
     return node is not None and any(taint.key == names.TAINT_ON_DEMAND for taint in node.spec.taints)
 
 
-def on_demand_taint_patch(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:
+def on_demand_taint_patch(node: CoreNode, group: Group | None) -> JsonObject:
     """Return a patch that adds or removes the taint that makes the scheduler prefer nodes that stay on.
 
-    The taint evicts and blocks no pod, so it does not depend on the machine's claim or power state. It is
-    removed when a deletion starts, because the slot keeps its finalizer for it, and the Group waits for that finalizer.
+    The taint evicts and blocks no pod, so it does not depend on the machine's claim or power state.
     """
-    settings = None if group is None or group.deleting or slot.deleting else group.spec.wake_on_demand
+    settings = group.spec.wake_on_demand if group else None
     applies = settings is not None and settings.prefer_no_schedule
     if applies == has_on_demand_taint(node):
         return {}

@@ -48,7 +48,7 @@ def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     if node is None or node.deleting or snapshot.identity.wrong_machine_message:
         return
     inputs = snapshot.decision_input()
-    is_off = inputs.off_confirmed and matching_rule(inputs).name in _OFF_AND_IDLE_RULES and not snapshot.slot.deleting
+    is_off = inputs.off_confirmed and matching_rule(inputs).name in _OFF_AND_IDLE_RULES
     with suppress(ConflictError, NotFoundError):  # The Node has changed, which triggers another reconcile.
         if snapshot.is_running:
             deps.node_writer.try_apply(node, powered_on_patch(node))

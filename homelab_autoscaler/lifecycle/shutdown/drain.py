@@ -300,7 +300,7 @@ class ShutdownDrainer:
 def _cancel_hint(snapshot: SlotSnapshot) -> str:
     """Return a period and the sentence on how to cancel the shutdown, or "" if no command cancels it."""
     name = snapshot.slot.name
-    if snapshot.is_shed or snapshot.slot.deleting or is_kill_switch_on(snapshot):
+    if snapshot.is_shed or is_kill_switch_on(snapshot):
         return ""
     hint = f". To cancel the shutdown, run `homelab-autoscaler claim {name}`"
     if snapshot.keep_off:

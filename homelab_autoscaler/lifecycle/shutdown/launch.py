@@ -17,11 +17,9 @@ from contextlib import contextmanager
 from dataclasses import replace
 from datetime import datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import activity, boot, events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request
@@ -34,11 +32,10 @@ from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import claim_drain_timeout, current_drain_start
-from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.runtime import ApiError, ForbiddenError
+from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -48,9 +45,6 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-
-_NAMESPACE_TERMINATING: Final = "NamespaceTerminating"
-"""The API server's cause for rejecting a create, also used as the reason of the `NeedsHuman` condition."""
 
 
 def has_suspended_job(ctx: TransitionContext) -> bool:
@@ -72,22 +66,13 @@ def check_guards_uncached(ctx: TransitionContext) -> None:
 
 def check_job_is_allowed(ctx: TransitionContext) -> None:
     """Create the Job with server-side dry run, so that no Node is drained for a Job that would be denied."""
-    sequence = shutdown_sequence(ctx.slot)
-    if not can_reuse_sequence(ctx.snapshot):
-        sequence += 1
-    elif not ctx.snapshot.shutdown_record.job_lost_reason:
-        # The slot is normally locked only after a successful dry run, so there is no need to repeat it.
-        # `_report_namespace_terminating` also locks the slot after a failed one, but it sets `job_lost_reason`.
-        return
-    name = shutdown_job_name(ctx.slot, sequence)
+    if can_reuse_sequence(ctx.snapshot):
+        return  # The slot is locked only after a successful dry run, so there is no need to repeat it.
+    name = shutdown_job_name(ctx.slot, shutdown_sequence(ctx.slot) + 1)
     try:
         ctx.deps.jobs.dry_run_create(_job_manifest(ctx, name), _requester_uid(ctx))
     except JobNameConflictError as error:
         raise job_name_conflict(ctx, error) from error
-    except ForbiddenError as error:
-        if error.namespace_terminating:
-            raise _report_namespace_terminating(ctx) from error
-        raise
 
 
 def lock_slot(ctx: TransitionContext) -> None:
@@ -187,8 +172,6 @@ def create_suspended_job(ctx: TransitionContext) -> None:
     except JobNameConflictError as error:
         raise job_name_conflict(ctx, error) from error
     except ApiError as error:
-        if error.namespace_terminating:
-            raise _report_namespace_terminating(ctx) from error
         if error.refused:
             rollback.roll_back(ctx.deps, ctx.snapshot, name, error.message)
         raise
@@ -285,31 +268,6 @@ def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
         # Record when the wait for volumes began, so that a restart does not extend it.
         _write_record(ctx, record.with_detach_start(wait.volume_wait_started_at))
     raise RequeueError(wait.requeue_at, *wait.conditions)
-
-
-def _report_namespace_terminating(ctx: TransitionContext) -> RequeueError:
-    """Report that no Job can be created, so a person must power the machine off. Return the error to raise."""
-    deps = ctx.deps
-    slot = latest_slot(deps.locks, ctx.snapshot)
-    message = (
-        f"namespace {slot.namespace} is being deleted, so no Job can power off machine {slot.name}. Power it off "
-        f"manually, then run `kubectl annotate node.infra {slot.name} -n {slot.namespace} "
-        f"{names.ANNOTATION_ABANDON}={slot.uid}`"
-    )
-    record = ShutdownRecord.read(slot)
-    if record.in_progress and record.claim_uid == ctx.claim_uid:
-        ctx.slot = slot  # This shutdown is already recorded.
-    else:
-        lock_slot(ctx)
-        record = ShutdownRecord.read(ctx.slot)
-    if not record.job_lost_reason:
-        # Treat the shutdown like one whose Job was lost. A stopped heartbeat is then enough to show that a person
-        # powered the machine off.
-        _write_record(ctx, replace(record, job_lost_reason=_NAMESPACE_TERMINATING))
-    needs_human = new_condition(SlotCondition.NEEDS_HUMAN, True, _NAMESPACE_TERMINATING, message)
-    if ctx.claim is not None:
-        deps.claim_status.set_conditions(ctx.claim, needs_human)
-    return RequeueError(deps.after_retry_interval(ctx.snapshot.now), needs_human)
 
 
 def _requester_uid(ctx: TransitionContext) -> str:

@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import structlog
@@ -237,10 +238,8 @@ def _label_node(
         node, error = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
         if not error:
             break
-    for build in (on_demand_taint_patch, pool_change_patch):
-        node, _ = _patch_node(
-            deps, snapshot.slot, node, build(node, snapshot.slot, snapshot.group), can_retry=can_retry
-        )
+    for build in (on_demand_taint_patch, partial(pool_change_patch, slot=snapshot.slot)):
+        node, _ = _patch_node(deps, snapshot.slot, node, build(node, group=snapshot.group), can_retry=can_retry)
     patch = labels_and_provider_id_patch(node, snapshot.slot, snapshot.group, claim_provider_id(claim))
     return _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)[1]
 

@@ -50,8 +50,7 @@ def display_status(snapshot: SlotSnapshot, conditions: Iterable[Condition], sett
         return DisplayStatus.RECLAIMED
     # The API server may reject the condition of a slot that cannot be parsed.
     is_invalid = SlotCondition.INVALID_SLOT in true_conditions or snapshot.unsupported_spec
-    # A slot that is being deleted is shut down even if its Group is gone.
-    if (snapshot.group is None and not snapshot.slot.deleting) or is_invalid:
+    if snapshot.group is None or is_invalid:
         return DisplayStatus.UNMANAGED
     if inputs.claim_kind is ClaimKind.READY:
         return _status_in_cluster(snapshot)

@@ -238,10 +238,8 @@ def _next_step_if_kept_off(snapshot: SlotSnapshot, status: DisplayStatus) -> str
 def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: ClosedSchedule | None) -> str:
     """Return what happens if the user does nothing."""
     claim, freeze = snapshot.owning_claim, snapshot.freeze
-    if freeze is not None:
+    if freeze is not None and snapshot.group is not None:
         return "The machine is not powered on or off until the freeze ends."
-    if snapshot.slot.deleting:
-        return "The slot is being deleted. It disappears once the machine is off."
     if _is_job_stuck(snapshot):
         return "Its power Job cannot start. The Job continues once you fix the cause."
     is_claimed = claim is not None and claim.wants_machine
@@ -364,10 +362,6 @@ def _actions(
     snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder, closed_schedule: ClosedSchedule | None
 ) -> Iterator[Action]:
     slot, freeze = snapshot.slot, snapshot.freeze
-    if slot.deleting:
-        abandon = commands.kubectl_on("annotate", slot, f"{names.ANNOTATION_ABANDON}={slot.uid}")
-        yield Action("Delete the slot now, even if the machine stays on", abandon)
-        return
     if freeze is not None and freeze.cause is FreezeCause.FROZEN:
         yield commands.suggest("End the freeze now", "unfreeze", slot.group)
     if snapshot.group is not None and resume_annotation(snapshot.group):

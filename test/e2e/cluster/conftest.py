@@ -103,10 +103,11 @@ def empty_pool(request, e2e_environment, cluster, power, installation, capacity)
 
 
 @pytest.fixture
-def pool(request, empty_pool, installation, machines):
-    """An empty Group, with the operator installed and the machines off."""
+def pool(request, empty_pool, installation, cluster, machines):
+    """An empty Group, with the operator installed and the machines off and without Nodes."""
     installation.install(host_access=request.node.get_closest_marker("kubelet") is not None)
     set_power_manually(*machines, on=False)
+    cluster.kubectl("delete", "node", "--ignore-not-found", *(machine.node_name for machine in machines))
     empty_pool.create_group()
     return empty_pool
 

@@ -74,8 +74,6 @@ def address(empty_pool, installation, cluster, nas):
     yield address
     cluster.delete(f"/api/v1/namespaces/{NAMESPACE}")
     cluster.until("the backup is gone", lambda: not cluster.get(f"/api/v1/namespaces/{NAMESPACE}"))
-    if nas.is_on() and empty_pool.slot(nas):
-        empty_pool.change(nas, power={"shutdown": None})
     empty_pool.remove()
     cluster.delete(SECRETS)
     nas.power.switch(nas.name, "on")

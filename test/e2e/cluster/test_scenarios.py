@@ -500,7 +500,7 @@ def test_agent_daemonset_reclaims_a_machine_when_its_owner_starts_a_program(
     cluster.patch(f"{SLOTS}/{machine.name}", {"metadata": {"annotations": {names.ANNOTATION_RETURN_UNTIL: None}}})
 
 
-def test_uninstall_leaves_no_running_machine_and_no_objects(pool, installation, cluster, machines):
+def test_uninstall_leaves_the_machine_on_and_no_objects(pool, installation, cluster, machines):
     machine, other = machines
     pool.define(machine)
     pool.define(other)
@@ -514,5 +514,9 @@ def test_uninstall_leaves_no_running_machine_and_no_objects(pool, installation, 
     installation.command("uninstall-check")
     installation.uninstall()
 
-    assert (machine.is_on(), machine.node(), pool.commands(machine)) == (False, None, ["on", "off"])
+    assert (machine.is_on(), machine.node()["spec"].get("unschedulable"), pool.commands(machine)) == (
+        True,
+        None,
+        ["on"],
+    )
     assert cluster.kubectl("get", "--ignore-not-found", "-oname", "-f", "-", stdin=manifests).stdout == ""

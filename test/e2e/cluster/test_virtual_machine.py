@@ -73,8 +73,6 @@ def pool(empty_pool, installation, cluster, guest):
     guest.run(RESET_GUEST)
     cluster.kubectl("uncordon", guest.name)
     yield empty_pool
-    if guest.is_on() and empty_pool.slot(guest) and not cluster.items(RECLAIMS):
-        installation.command("reclaim", guest.name, "--yes")  # It stays on, which saves the next scenario a boot.
     empty_pool.remove()
     cluster.delete(SECRETS)
 

@@ -120,4 +120,4 @@ def test_reclaimed_slot_is_deleted_even_if_uncordon_is_denied(cluster):
     cluster.client.create_json(NodeReclaim, body, "lab")
     cluster.client.delete(Node, "m", "lab")
     cluster.until("the slot is gone", lambda: cluster.slot() is None, within=600)
-    assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "UncordonDenied")
+    assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "NodeLeftCordoned")

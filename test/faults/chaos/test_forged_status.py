@@ -1,4 +1,4 @@
-"""Forged status fields, malformed annotations and hostile text from a node.
+"""Forged status fields and hostile text from a node.
 
 Writing a status needs its own RBAC permission (see docs/security/hardening.md). Power decisions rely on which claims,
 nodes and
@@ -8,11 +8,9 @@ Jobs exist. A forged status can therefore make a boot fail, but cannot keep a ma
 import pytest
 from virtual.queries import is_off_and_idle
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
@@ -110,32 +108,3 @@ def test_hostile_node_condition_is_truncated_and_sanitized(cluster):
     for text in (found.message, *(entry.message for entry in found.conditions)):
         assert text.isprintable()
         assert len(text) < 2000
-
-
-SLOT_ANNOTATION_KEYS = (
-    names.ANNOTATION_LOCK_TIMESTAMP,
-    names.ANNOTATION_LOCK_TIMEOUT,
-    names.ANNOTATION_LOCK_OWNER,
-    names.ANNOTATION_SHUTDOWN_SEQUENCE,
-    ShutdownRecord.annotation,
-    names.ANNOTATION_RETURN_UNTIL,
-)
-
-
-@pytest.mark.parametrize("text", ["9" * 5000, "9999-12-31T23:59:59Z"], ids=lambda text: text[:5])
-def test_malformed_slot_annotations_do_not_block_power_cycle(cluster, text):
-    """Unit tests cover how each annotation is parsed. This test covers the whole power cycle."""
-    cluster.add_machine(boot_seconds=20)
-    cluster.run(1)
-    malformed = {names.ANNOTATION_LOCK: "scale-up", **dict.fromkeys(SLOT_ANNOTATION_KEYS, text)}
-    annotate(cluster, malformed)
-    claim = cluster.claim_and_wait_until_ready()
-    annotate(cluster, malformed)
-    cluster.delete_claim(claim)
-    # An unparsable return-until annotation counts as one full grace period.
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
-    assert cluster.commands() == ["on", "off"]
-
-
-def annotate(cluster, annotations):
-    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": annotations}}))

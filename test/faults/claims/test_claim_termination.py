@@ -11,7 +11,7 @@ from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, SlotCondition
+from homelab_api.v2alpha1 import NodeClaim, NodeReclaim, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -220,67 +220,6 @@ def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
     assert "ClaimSuperseded" in cluster.reasons(old.name)
     cluster.run(1800)
     assert cluster.phase(old) == "failed", "a superseded claim stays failed"
-
-
-@pytest.mark.exhaustive
-def test_deleting_slot_ends_its_claim(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    statuses = record_statuses(cluster, claim)
-    cluster.client.delete(Node, "m", "lab")
-    cluster.run(1)
-    assert cluster.slot() is not None
-    cluster.until("the slot is gone", lambda: cluster.slot() is None)
-    assert (cluster.power(), cluster.phase(claim)) == ("off", "gone")
-    assert statuses[-1].get("reason") == "SlotDeleted"
-    assert job_commands(cluster) == ["on", "off"]
-
-
-def test_deleted_slot_with_unclaimed_machine_is_removed_after_power_off(cluster):
-    cluster.add_machine(on=True, boot_seconds=10)
-    cluster.until("on", lambda: cluster.slot().status.power_state == "on")
-    cluster.client.delete(Node, "m", "lab")
-    cluster.until("power-off sent", lambda: cluster.commands() == ["off"], within=30)
-    assert cluster.slot() is not None
-    cluster.until("the slot is gone", lambda: cluster.slot() is None)
-    assert cluster.power() == "off"
-    assert cluster.commands() == ["off"]
-
-
-@pytest.mark.exhaustive
-def test_slot_finalizer_is_added_at_first_boot_and_does_not_block_deletion_of_reclaimed_slot(cluster):
-    cluster.add_machine()
-    cluster.run(1)
-    assert names.FINALIZER_SLOT not in cluster.slot().metadata.finalizers, "an unused slot needs no finalizer"
-    cluster.claim_and_wait_until_ready()
-    assert names.FINALIZER_SLOT in cluster.slot().metadata.finalizers
-    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
-    cluster.client.create_json(NodeReclaim, body, "lab")
-    cluster.run(60)
-    cluster.client.delete(Node, "m", "lab")
-    cluster.run(1)
-    assert cluster.slot() is None
-    cluster.run(900)
-    assert job_commands(cluster) == ["on"], "a reclaimed machine gets no shutdown Job"
-    assert cluster.power() == "up"
-    assert cluster.get(NodeReclaim, "m") is None
-    assert not cluster.node().spec.unschedulable
-
-
-@pytest.mark.exhaustive
-def test_deleted_group_remains_until_its_machines_are_off(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    assert names.FINALIZER_GROUP in cluster.get(Group, "pool").metadata.finalizers
-    cluster.client.delete(Group, "pool", "lab")
-    cluster.run(600)
-    assert cluster.get(Group, "pool").deleting
-    assert cluster.phase(claim) == "ready", "the machine keeps running"
-    assert not cluster.increase_size()
-    cluster.delete_claim(claim)
-    cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("gone", lambda: cluster.get(Group, "pool") is None, within=60)
-    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.exhaustive

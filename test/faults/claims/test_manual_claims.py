@@ -66,7 +66,7 @@ def test_claim_for_missing_slot_fails_and_names_slot(cluster):
     assert '"nowhere"' in current.status.message
 
 
-def test_committed_claim_without_slot_needs_human_until_abandoned(cluster):
+def test_committed_claim_of_force_deleted_slot_is_deleted_without_a_shutdown(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
     cluster.kill_operator()
@@ -76,18 +76,7 @@ def test_committed_claim_without_slot_needs_human_until_abandoned(cluster):
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"ownerReferences": None}}))
     cluster.start()
     cluster.run(30)
-    current = cluster.refetch(claim)
-    assert current.phase == "failed"
-    assert current.status.reason == "SlotDeleted"
-    assert current.committed
-    condition = cluster.condition(current, "NeedsHuman")
-    assert condition.reason == "SlotNotFound"
-    assert cluster.reasons(claim.name).count("NeedsHuman") == 1
-    assert claim.uid in condition.message
-    patch = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: claim.uid}}}
-    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(patch))
-    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
-    cluster.until("collected", lambda: cluster.phase(claim) == "gone", within=300)
+    assert (cluster.phase(claim), cluster.commands()) == ("gone", ["on"])
 
 
 def test_finished_claim_with_foreign_finalizer_is_not_reconciled_repeatedly(cluster):

@@ -125,8 +125,7 @@ def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("trigger", ["scale-down", "slot"])
-def test_node_is_deleted_only_after_machine_is_off(cluster, trigger):
+def test_node_is_deleted_only_after_machine_is_off(cluster):
     """Deleting a Node deletes its pods. If the machine were still on, a stateful pod could run twice."""
     cluster.add_machine(stop_seconds=30)
     claim = cluster.claim_and_wait_until_ready()
@@ -138,10 +137,7 @@ def test_node_is_deleted_only_after_machine_is_off(cluster, trigger):
             power_at_node_deletion.append(cluster.power())
 
     cluster.plane.server.store.listeners.append(listen)
-    if trigger == "slot":
-        cluster.client.delete(Node, "m", "lab")
-    else:
-        cluster.delete_claim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(60)
     assert power_at_node_deletion == ["off"]

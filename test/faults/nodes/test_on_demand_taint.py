@@ -99,13 +99,6 @@ def delete_slot(cluster):
     cluster.until("the slot is gone", lambda: cluster.slot() is None, step=5)
 
 
-def abandon_slot(cluster):
-    cluster.kill_operator()
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
-    cluster.client.delete(Node, "m", NAMESPACE)
-    cluster.start()
-
-
 @pytest.mark.exhaustive
 def test_readiness_gate_taints_kept_node_before_the_uncordon(cluster):
     cluster.apply_group(wakeOnDemand={"preferNoSchedule": False})
@@ -155,7 +148,7 @@ def test_machine_becomes_ready_if_the_taint_is_denied(cluster):
         (power_off, delete_group),
         (power_off, delete_slot),
         (lose_power, move_slot),
-        (lose_power, abandon_slot),
+        (lose_power, delete_slot),
         (reclaim, delete_slot),
     ],
 )
@@ -165,9 +158,3 @@ def test_taint_is_removed_when_it_no_longer_applies(cluster, prepare, change):
     change(cluster)
     cluster.run(10)
     assert TAINT not in taints(cluster)
-
-
-def test_taint_of_machine_that_is_off_does_not_block_deletion_of_its_group(cluster):
-    lose_power(cluster)
-    cluster.client.delete(Group, "pool", NAMESPACE)
-    cluster.until("the Group is gone", lambda: cluster.get(Group, "pool") is None, within=60)

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 import pytest
 
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
+from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.runtime.errors import TransportError
 
 
@@ -90,9 +90,9 @@ def _fail_writes_and_lease_reads(method, target, _body):
 @pytest.mark.exhaustive
 def test_slot_reports_needs_human_when_shutdown_script_keeps_failing(cluster):
     cluster.add_machine()
-    cluster.claim_and_wait_until_ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_power_script("off", "m", commands_sent=0, code=1)
-    cluster.client.delete(Node, "m", "lab")
+    cluster.delete_claim(claim)
     cluster.run(1700)
     slot = cluster.slot()
     assert cluster.condition(slot, SlotCondition.NEEDS_HUMAN)

@@ -114,7 +114,6 @@ def test_contested_slot_is_deleted_without_a_shutdown(cluster, recorded, deleted
     cluster.run(60)
 
     assert job_commands(cluster, "old") == job_commands(cluster, "new") == ["on"]
-    assert any("without powering off" in event.message for event in cluster.reported)
     (remaining,) = slot_names(cluster)
     assert invalid(cluster, remaining) is None
     assert [claim.uid for claim in cluster.claims() if claim.holds_machine] == [claims[remaining].uid]

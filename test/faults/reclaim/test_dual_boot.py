@@ -10,7 +10,7 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power.request import PowerRequest
@@ -80,10 +80,6 @@ def shed(cluster, _claim):
     cluster.ups.report(LOW_BATTERY)
 
 
-def delete_slot(cluster, _claim):
-    cluster.client.delete(Node, "m", NAMESPACE)
-
-
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("end_claim", "kubelet"),
@@ -94,7 +90,6 @@ def delete_slot(cluster, _claim):
         (unclaim, "never starts"),
         (kill_switch, "stops"),
         (shed, "stops and its Node is deleted"),
-        (delete_slot, "stops and its Node is deleted"),
     ],
 )
 def test_claim_ends_without_power_off_while_kubelet_is_missing(cluster, end_claim, kubelet):
@@ -107,8 +102,7 @@ def test_claim_ends_without_power_off_while_kubelet_is_missing(cluster, end_clai
     if kubelet.endswith("deleted"):
         cluster.client.delete(CoreNode, "node-m")
     end_claim(cluster, claim)
-    is_done = (lambda: cluster.slot() is None) if end_claim is delete_slot else (lambda: is_reported(cluster))
-    cluster.until("done", is_done, within=900, step=10)
+    cluster.until("done", lambda: is_reported(cluster), within=900, step=10)
     cluster.run(30)
     assert claim.uid not in [other.uid for other in cluster.claims() if other.holds_machine]
     assert "off" not in cluster.commands()

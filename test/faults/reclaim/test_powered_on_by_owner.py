@@ -12,7 +12,7 @@ from virtual.third_parties import add_foreign_lock
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
@@ -109,18 +109,6 @@ def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_
     assert not [claim for claim in cluster.claims() if claim.active]
     assert job_commands(cluster) == []
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
-
-
-@pytest.mark.parametrize("cascade_first", [False, True])
-@pytest.mark.matrix
-def test_owners_machine_stays_on_when_its_slot_is_deleted(cluster, cascade_first):
-    claim = open_window_on_owners_machine(cluster)
-    cluster.client.delete(Node, "m", NAMESPACE)
-    if cascade_first:
-        cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-    cluster.until("the slot is gone", lambda: cluster.slot() is None, within=120)
-    assert job_commands(cluster) == []
-    assert not cluster.node().spec.unschedulable
 
 
 def unclaim(cluster, claim):

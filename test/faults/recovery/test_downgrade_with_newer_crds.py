@@ -49,7 +49,6 @@ def test_slot_with_newer_schema_is_reported_counted_as_on_and_left_unchanged(clu
         patch_slot_spec(cluster, name, spec)
     cluster.restart()
     cluster.delete_claim(claim)
-    cluster.client.delete(Node, "m", "lab")
     cluster.run(300)
 
     for name in ("m", "powered-off"):
@@ -63,7 +62,7 @@ def test_slot_with_newer_schema_is_reported_counted_as_on_and_left_unchanged(clu
     assert not cluster.node().spec.unschedulable
 
     patch_slot_spec(cluster, "m", {key: known[key] for key in spec})
-    cluster.until("powered off and deleted", lambda: cluster.slot() is None)
+    cluster.until("powered off", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands() == ["on", "off"]
 
 

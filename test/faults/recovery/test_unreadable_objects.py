@@ -4,7 +4,6 @@ import pytest
 from unreadable import DAMAGE, remove_schemas
 from virtual.metrics import MetricsProbe
 
-from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.provider.errors import CallError
@@ -131,14 +130,10 @@ def test_claim_survives_while_node_name_is_unreadable(cluster):
     assert cluster.commands() == ["on"]  # The power button.
 
 
-def test_deleted_unreadable_slot_names_the_annotation_that_releases_it(cluster):
+def test_unreadable_slot_can_be_deleted(cluster):
     cluster.claim_and_wait_until_ready()
-    slot = patch_spec(cluster, cluster.slot(), None)
+    patch_spec(cluster, cluster.slot(), None)
     cluster.client.delete(Node, "m", "lab")
-    cluster.run(30)
-    assert f"{names.ANNOTATION_ABANDON}={slot.uid}" in cluster.condition(cluster.slot(), "InvalidSlot").message
-
-    cluster.annotate(slot, {names.ANNOTATION_ABANDON: slot.uid})
     cluster.until("deleted", lambda: cluster.slot() is None and not cluster.claims(), within=600, step=5)
     assert cluster.commands() == ["on"]
 

@@ -216,7 +216,7 @@ def test_slot_can_be_created_after_and_deleted_before_its_schedule(cluster):
     cluster.run(5)
     assert phase(cluster) == "Pending"
     assert condition_state(cluster, "MachineReady") == ("False", "SlotNotFound")
-    assert cluster.power() == "off"
+    assert cluster.power() == "up"
     cluster.client.delete(ScheduledMachine, "hours", "lab")
     cluster.run(2)
     assert cluster.scheduled_machine() is None

@@ -9,7 +9,7 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import Group, Node, SlotCondition
+from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as claim_commands
 from kube_sandbox.apiserver import Fault
@@ -79,12 +79,6 @@ def close_window(cluster):
     add_protected_pod(cluster)
 
 
-def delete_slot_and_group(cluster):
-    start_claimed_machine(cluster)
-    cluster.client.delete(Group, "pool", NAMESPACE)
-    cluster.client.delete(Node, "m", NAMESPACE)
-
-
 def leave_unclaimed(cluster):
     cluster.apply_group(drain={"timeout": "10s"})
     cluster.add_machine(on=True, **FAST)
@@ -98,7 +92,6 @@ def leave_unclaimed(cluster):
     [
         (close_window, 1200),
         (leave_unclaimed, 3600),
-        (delete_slot_and_group, 1200),
     ],
 )
 def test_no_other_timer_ends_a_waiting_drain(cluster, end, seconds):

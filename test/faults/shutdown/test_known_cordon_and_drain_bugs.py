@@ -11,7 +11,7 @@ from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node, SlotCondition
+from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apiserver import Fault
 
@@ -183,18 +183,14 @@ def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("deleted", ["claim", "slot"])
-def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, deleted):
+def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster):
     cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     began = cluster.seconds
-    if deleted == "claim":
-        cluster.delete_claim(claim)
-    else:
-        cluster.client.delete(Node, "m", "lab")
+    cluster.delete_claim(claim)
     cluster.run(20)
     assert cluster.slot().status.phase == "draining"
     blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)

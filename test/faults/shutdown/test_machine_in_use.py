@@ -119,12 +119,6 @@ def delete_claim(cluster, slot=REDFISH):
     cluster.client.delete(type(claim), claim.name, NAMESPACE)
 
 
-def delete_slot(cluster, slot=REDFISH):
-    boot(cluster, slot)
-    cluster.create_pod("app")
-    cluster.client.delete(Node, "m", NAMESPACE)
-
-
 def end_of_window(cluster, slot=REDFISH):
     add_machine(cluster, slot)
     end = cluster.clock.now() + timedelta(minutes=2)
@@ -178,7 +172,7 @@ def test_machine_in_use_accepts_pods_and_powers_off_afterwards(cluster, use, cau
 @pytest.mark.slow
 @pytest.mark.matrix
 @each_method
-@pytest.mark.parametrize("cause", [keep_off, delete_claim, delete_slot, end_of_window])
+@pytest.mark.parametrize("cause", [keep_off, delete_claim, end_of_window])
 def test_pods_that_must_leave_are_evicted_and_only_the_power_off_waits(cluster, use, cause, slot):
     keep_in_use(
         cluster, cause, slot, **({"drain": {"timeout": "1m", "onTimeout": "Force"}} if cause is keep_off else {})

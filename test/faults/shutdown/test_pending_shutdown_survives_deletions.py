@@ -6,13 +6,11 @@ The pending shutdown recorded on the slot is enough to do that.
 from types import SimpleNamespace
 
 import pytest
-from virtual.cluster import run_sync
 from virtual.queries import is_off_and_idle, job_commands
-from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import Job
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch, Result
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
@@ -80,14 +78,10 @@ def test_removed_finalizer_of_active_claim_is_restored(cluster):
 @pytest.mark.exhaustive
 def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
     cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
+    cluster.claim_and_wait_until_ready()
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.run(1)
     assert names.FINALIZER_SLOT in cluster.slot().metadata.finalizers
-    cluster.client.delete(Node, "m", "lab")
-    cluster.until("gone", lambda: cluster.slot() is None)
-    assert cluster.power() == "off"
-    assert cluster.phase(claim) == "gone"
 
 
 @pytest.mark.slow
@@ -146,54 +140,15 @@ def test_abandon_annotation_clears_pending_shutdown(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("deleted", ["together", "group first"])
-def test_deleting_group_and_slot_during_blocked_drain_still_powers_off(cluster, deleted):
-    cluster.apply_group(drain={"timeout": "5m", "onTimeout": "Force"})
-    cluster.add_machine(on=True)
-    cluster.until("on", lambda: cluster.slot().status.power_state == "on")
-    cluster.create_pod("app")
-    cluster.create_pdb("pdb", {"app": "app"})
-    cluster.until("draining", lambda: cluster.node() is not None and cluster.node().spec.unschedulable)
-    cluster.client.delete(Group, "pool", "lab")
-    if deleted == "group first":
-        cluster.run(30)
-        assert cluster.get(Group, "pool") is not None, "the drain still needs the pool's settings"
-    cluster.client.delete(Node, "m", "lab")
-    cluster.until("gone", lambda: cluster.slot() is None and cluster.get(Group, "pool") is None)
-    assert cluster.power() == "off"
-    assert cluster.commands() == ["off"]
-
-
-def test_deleted_slot_is_powered_off_after_group_was_force_deleted(cluster):
+def test_unused_and_idle_slots_have_no_finalizers(cluster):
     cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": {"finalizers": None}}))
-    cluster.kill_operator()
-    cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": {"finalizers": None}}))
-    cluster.client.delete(Group, "pool", "lab")
-    assert cluster.get(Group, "pool") is None
-    cluster.start()
-    cluster.client.delete(Node, "m", "lab")
-    cluster.until("gone", lambda: cluster.slot() is None)
-    assert cluster.power() == "off"
-    assert cluster.phase(claim) == "gone"
-
-
-@pytest.mark.exhaustive
-def test_unused_and_idle_slots_and_groups_have_no_finalizers(cluster):
-    cluster.add_machine()
-    cluster.apply_group("empty")
     cluster.run(60)
     assert not cluster.slot().metadata.finalizers
-    assert not cluster.get(Group, "pool").metadata.finalizers
     claim = cluster.claim_and_wait_until_ready()
-    assert cluster.get(Group, "pool").metadata.finalizers == [names.FINALIZER_GROUP]
     cluster.delete_claim(claim)
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     cluster.run(60)
     assert not cluster.slot().metadata.finalizers
-    assert not cluster.get(Group, "pool").metadata.finalizers
-    assert not cluster.get(Group, "empty").metadata.finalizers
 
 
 @pytest.mark.exhaustive
@@ -202,8 +157,7 @@ def test_unneeded_finalizers_are_removed_and_lost_pending_shutdown_is_carried_ou
     cluster.add_machine("n")
     claim = cluster.claim_and_wait_until_ready()
     cluster.kill_operator()
-    for kind, name, finalizer in ((Node, "n", names.FINALIZER_SLOT), (Group, "pool", names.FINALIZER_GROUP)):
-        cluster.client.patch(kind, name, "lab", MergePatch({"metadata": {"finalizers": [finalizer]}}))
+    cluster.client.patch(Node, "n", "lab", MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}}))
     annotate(cluster, **{PendingShutdown.annotation: None})
     cluster.start()
     cluster.run(60)
@@ -214,21 +168,6 @@ def test_unneeded_finalizers_are_removed_and_lost_pending_shutdown_is_carried_ou
     cluster.run(60)
     assert cluster.commands() == ["on", "off"]
     assert not cluster.slot().metadata.finalizers
-    assert not cluster.get(Group, "pool").metadata.finalizers
-
-
-def test_abandon_annotation_unblocks_namespace_deletion(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    cluster.until("NeedsHuman is set", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
-    for kind, name in ((NodeClaim, claim.name), (Node, "m")):
-        uid = cluster.get(kind, name).uid
-        cluster.client.patch(
-            kind, name, "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_ABANDON: uid}}})
-        )
-    cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.get(Group, "pool") is None)
-    assert cluster.power() == "up"
 
 
 @pytest.mark.exhaustive
@@ -265,22 +204,3 @@ def test_pending_shutdown_is_marked_done_before_claim_is_removed(cluster):
     assert record is not None
     assert record.claim_uid == claim.uid
     assert not record.is_pending
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("operator_is_running", [True, False])
-def test_abandoning_a_deleted_slot_also_frees_its_claim(cluster, operator_is_running):
-    cluster.add_machine(boot_seconds=3.0)
-    cluster.set_power_script("off", "m", image_missing=True)
-    cluster.claim_and_wait_until_ready()
-    if not operator_is_running:
-        cluster.kill_operator()
-    cluster.client.delete(Node, "m", "lab")
-    cluster.run(20)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
-    cluster.restart()
-    crash = RequestHook(cluster, lambda _method, _target, body: b"/abandon" in body, kills_operator=True)
-    cluster.until("the operator crashed after it annotated the claim", lambda: crash.triggered, within=5)
-    cluster.restart()
-    cluster.until("both are gone", lambda: cluster.slot() is None and not cluster.claims(), within=30)
-    assert cluster.power() == "up"

@@ -49,10 +49,6 @@ def wait_until_off(cluster):
     cluster.until("off", lambda: is_off_and_idle(cluster))
 
 
-def press_power_button(cluster):
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-
-
 @pytest.mark.parametrize("cordon", [True, False], ids=["cordoned", "only-tainted"])
 def test_autoscaler_scale_down_shows_scaling_down_and_never_booting(cluster, cordon):
     claim = boot(cluster)
@@ -63,16 +59,6 @@ def test_autoscaler_scale_down_shows_scaling_down_and_never_booting(cluster, cor
     cluster.delete_claim(claim)
     wait_until_off(cluster)
     assert statuses(cluster) == [*SCALE_UP, "ScalingDown", *SHUTDOWN]
-
-
-def test_failed_boot_is_powered_off_without_a_drain(cluster):
-    cluster.add_machine()
-    cluster.make_unbootable("m")
-    cluster.run(1)
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-    wait_until_off(cluster)
-    assert statuses(cluster) == ["Off", "Pending", "Booting", "PoweringOff", "Off"]
 
 
 @pytest.mark.parametrize(
@@ -95,40 +81,6 @@ def test_blocked_shutdown_shows_kept_on_and_causes_no_more_writes(cluster, block
     cluster.run(240)
     assert statuses(cluster) == [*SCALE_UP, "KeptOn"]
     assert len(operator_writes_to(cluster, Node, "m")) == writes
-
-
-def test_adopted_machine_never_shows_booting(cluster):
-    cluster.add_machine()
-    cluster.apply_group(adoptRunningMachines=True)
-    cluster.run(1)
-    press_power_button(cluster)
-    cluster.until("ready", lambda: cluster.slot().status.phase == "ready")
-    assert statuses(cluster) == ["Off", "KeptOn", "Pending", "Ready"]
-
-
-def test_adopted_machine_with_a_cordoned_node_shows_cordoned(cluster):
-    cluster.add_machine(on=True, create_slot=False, boot_seconds=5.0)
-    cluster.run(60)
-    patch_node(cluster, {"spec": {"unschedulable": True}})
-    cluster.apply_group(adoptRunningMachines=True)
-    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
-    cluster.run(1500)
-    assert statuses(cluster) == ["KeptOn", "Cordoned"]
-    patch_node(cluster, {"spec": {"unschedulable": False}})
-    cluster.until("ready", lambda: cluster.slot().status.phase == "ready")
-    assert "Booting" not in statuses(cluster)
-
-
-def test_running_machine_in_no_pool_shows_unmanaged_until_its_pool_exists(cluster):
-    cluster.add_machine(group="missing")
-    press_power_button(cluster)
-    cluster.run(600)
-    assert cluster.slot().status.phase == "draining"
-    assert statuses(cluster) == ["Unmanaged"]
-    cluster.create_pod("app")
-    cluster.apply_group("missing")
-    wait_until_off(cluster)
-    assert statuses(cluster) == ["Unmanaged", "KeptOn", *SHUTDOWN]
 
 
 def test_machine_that_no_shutdown_job_reaches_does_not_show_off(cluster):

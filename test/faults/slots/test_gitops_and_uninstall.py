@@ -1,28 +1,16 @@
-"""GitOps tools apply objects, and users uninstall, in the wrong order."""
+"""Objects are applied and deleted in any order. Deleting a slot or Group powers no machine on or off."""
 
 import pytest
 from virtual.cluster import run_sync
-from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook, is_job_creation
 
-from homelab_api import names
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.output.status_table import powered_on_machines
-from homelab_autoscaler.runtime import ApplyPatch, MergePatch
 from homelab_autoscaler.views.snapshot import read_remaining_objects
 from kube_sandbox.apimachinery import resources
 
 pytestmark = pytest.mark.faults
-
-
-def is_claim_deleting(cluster, claim):
-    found = cluster.refetch(claim)
-    return found is None or found.deleting
-
-
-def apply(cluster, body):
-    """Apply the slot with server-side apply, as a GitOps tool's field manager does."""
-    full = {"apiVersion": f"{names.GROUP}/v2alpha1", "kind": "Node", **body}
-    cluster.client.patch(type(cluster.slot()), "m", "lab", ApplyPatch(full, field_manager="git", force=True))
 
 
 @pytest.mark.slow
@@ -43,85 +31,123 @@ def test_slot_and_claim_applied_before_group_wait_for_it(cluster, on):
     assert cluster.condition(cluster.slot(), "UnknownGroup") is None
 
 
-@pytest.mark.exhaustive
-def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(cluster):
-    """Jobs cannot be created in a terminating namespace, so the user has to step in."""
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    elapsed = cluster.until(
-        "the claim reports NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman")
-    )
-    assert elapsed <= 120
-    assert cluster.condition(cluster.refetch(claim), "NeedsHuman").reason == "NamespaceTerminating"
-    cluster.until("the slot reports NeedsHuman", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
-    assert cluster.commands() == ["on"]
-    assert cluster.power() == "up"
+def delete_slot(cluster, **options):
+    cluster.client.delete(Node, "m", "lab", **options)
+
+
+def delete_group(cluster):
+    cluster.client.delete(Group, "pool", "lab")
+
+
+def delete_paths(cluster, *paths):
+    for path in paths:
+        cluster.call_in_loop(lambda path=path: run_sync(cluster.plane.server.local().delete(path)))
+
+
+def prune_schedule_first(cluster):
+    cluster.client.delete(ScheduledMachine, "hours", "lab")
+    delete_slot(cluster)
+    delete_group(cluster)
+
+
+CRDS = [resources.path(resources.CRDS, name=kind.resource.group_resource) for kind in (NodeClaim, Node, Group)]
+DELETIONS = {
+    "background": delete_slot,
+    "foreground": lambda cluster: delete_slot(cluster, propagation="Foreground"),
+    "orphan": lambda cluster: delete_slot(cluster, propagation="Orphan"),
+    "prune": prune_schedule_first,
+    "namespace": lambda cluster: delete_paths(cluster, "/api/v1/namespaces/lab"),
+    "CRDs": lambda cluster: delete_paths(cluster, *CRDS),
+}
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("deletion", DELETIONS)
+def test_deleted_slot_and_its_claim_disappear_and_the_machine_stays_on(cluster, deletion):
+    cluster.add_machine(boot_seconds=3)
+    cluster.apply_schedule(schedule={"windows": [{"from": "08:00", "to": "20:00"}]})
+    cluster.run(30)
+    (claim,) = cluster.claims()
+    DELETIONS[deletion](cluster)
+    cluster.run(30)
+    assert {"m", claim.name} <= {write.name for write in cluster.writes() if write.type == "DELETED"}
     cluster.run(120)
-    assert cluster.phase(claim) == "ready"
-    assert is_claim_deleting(cluster, claim)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
-    cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.claims() == [])
-    assert cluster.node() is not None, "the node of a machine that may be on is left alone"
+    assert (cluster.commands(), cluster.node().spec.unschedulable) == (["on"], False)
+    assert [machine.power for machine in powered_on_machines(read_remaining_objects(cluster.client, "lab"))] == ["on"]
 
 
-@pytest.mark.exhaustive
-def test_namespace_deletion_completes_after_manual_power_off(cluster):
-    cluster.add_machine()
+@pytest.mark.parametrize(("kind", "delete"), [(Node, delete_slot), (Group, delete_group)])
+def test_claim_deletion_that_is_seen_first_evicts_no_pod(cluster, kind, delete):
+    cluster.add_machine(boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
-    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    cluster.until("the claim reports NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.claims() == [])
-    assert (cluster.commands(), cluster.power()) == (["on", "off"], "off"), "the power-off is the button press"
+    cluster.create_pod("app")
+    cluster.run(5)
+    cluster.operator.paused_kinds.add(kind)
+    delete(cluster)
+    cluster.delete_claim(claim)
+    cluster.run(20)
+    assert [pod.deleting for pod in cluster.pods() if pod.name == "app"] == [False]
+    assert (cluster.commands(), cluster.node().spec.unschedulable) == (["on"], False)
+
+
+@pytest.mark.parametrize("delete", [delete_slot, delete_group])
+@pytest.mark.parametrize("commands", [[], ["on"]], ids=["startup", "shutdown"])
+def test_deletion_just_before_the_uncached_check_keeps_the_job_suspended(cluster, delete, commands):
+    cluster.add_machine(boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready() if commands else cluster.create_claim()
+    RequestHook(cluster, is_job_creation, action=lambda: delete(cluster))
+    if commands:
+        cluster.delete_claim(claim)
+    cluster.run(30)
+    assert cluster.commands() == commands
+
+
+@pytest.mark.parametrize(
+    ("job", "script", "is_cordoned"),
+    [
+        ("suspended", {}, False),
+        ("waits for its image", {"image_missing": True}, False),
+        ("runs", {"commands_sent": 0, "seconds": 100}, True),
+        ("succeeded", {"commands_sent": 0}, True),
+    ],
+)
+def test_node_of_deleted_slot_stays_cordoned_only_if_a_power_off_may_have_been_sent(cluster, job, script, is_cordoned):
+    cluster.add_machine(boot_seconds=3)
+    cluster.set_power_script("off", "m", **script)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    RequestHook(cluster, is_job_creation, kills_operator=job == "suspended")
+    cluster.run(15)
+    delete_slot(cluster, propagation="Orphan")
+    cluster.restart()
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, within=60)
+    assert (cluster.claims(), [job for job in cluster.jobs() if not job.finished]) == ([], [])
+    assert cluster.node().spec.unschedulable == ("NodeLeftCordoned" in cluster.reasons()) == is_cordoned
+
+
+@pytest.mark.parametrize("name", ["m", "renamed"])
+def test_slot_that_is_created_again_adopts_its_machine(cluster, name):
+    """A claim from kubectl has no owner reference, so the garbage collector does not delete it."""
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(boot_seconds=3)
+    cluster.create_manual_claim("manual")
+    cluster.run(30)
+    delete_slot(cluster)
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, step=0.1, within=5)
+    body = cluster.slot_body("m")
+    body["metadata"]["name"] = name
+    cluster.client.create_json(Node, body, "lab")
+    cluster.run(120)
+    assert [(claim.slot_name, claim.phase) for claim in cluster.claims()] == [(name, "ready")]
+    assert cluster.commands() == ["on"]
 
 
 @pytest.mark.slow
-def test_running_machines_can_be_listed_at_every_uninstall_step(cluster):
-    """Delete the namespace, the slots and then the CRDs. The listing falls back to node labels."""
-    for name in ("on", "hung", "off"):
-        cluster.add_machine(name)
-    claims = {name: cluster.claim_and_wait_until_ready(name) for name in ("on", "hung", "off")}
-    cluster.delete_claim(claims["off"])
-    cluster.until("off", lambda: is_off_and_idle(cluster, "off"))
-    cluster.set_behaviour("hung", kubelet_hung=True)
-    cluster.run(120)
-    assert machines_still_on(cluster) == {"node-on": "on", "node-hung": "maybe"}
-    cluster.kill_operator()
-    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    assert machines_still_on(cluster) == {"node-on": "on", "node-hung": "maybe"}
-    for kind in (Group, Node, NodeClaim):
-        for found in cluster.client.list(kind, "lab").items:
-            cluster.client.patch(kind, found.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
+def test_boot_does_not_fail_while_the_group_is_missing(cluster):
+    cluster.add_machine(boot_seconds=30)
+    claim = cluster.create_claim()
+    cluster.run(5)
+    delete_group(cluster)
+    cluster.run(1200)
+    cluster.apply_group()
     cluster.run(30)
-    assert cluster.slot("on") is None
-    assert machines_still_on(cluster) == {"node-on": "on", "node-hung": "maybe"}
-    for kind in (Group, Node, NodeClaim, NodeReclaim):
-        target = resources.path(resources.CRDS, name=f"{kind.resource.plural}.{names.GROUP}")
-        cluster.call_in_loop(lambda target=target: run_sync(cluster.plane.server.local().delete(target)))
-    cluster.run(30)
-    assert machines_still_on(cluster) == {"node-on": "on", "node-hung": "maybe"}
-
-
-def machines_still_on(cluster):
-    """Return the power state per node, as `homelab-autoscaler status --on` lists it."""
-    return {
-        machine.node: machine.power for machine in powered_on_machines(read_remaining_objects(cluster.client, "lab"))
-    }
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("order", ["a", "b"])
-@pytest.mark.parametrize(("slot", "commands"), [({}, ["off"]), ({"killIfCommands": ["steam"]}, [])])
-def test_foreground_deletion_by_argo_cd_powers_off_unless_the_owner_powered_on(cluster, order, slot, commands):
-    cluster.shuffle(order)
-    cluster.restart()
-    cluster.apply_group(adoptRunningMachines=True)
-    cluster.add_machine(on=True, create_slot=False)
-    cluster.run(120)
-    cluster.client.create_json(Node, cluster.slot_body("m", **slot), "lab")
-    cluster.until("adopted", lambda: cluster.slot().status.phase == "ready")
-    cluster.client.delete(Group, "pool", "lab", propagation="Foreground")
-    cluster.client.delete(Node, "m", "lab", propagation="Foreground")
-    cluster.until("the pool is gone", lambda: not cluster.slot() and not cluster.get(Group, "pool"), within=600)
-    assert cluster.commands() == commands
+    assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])

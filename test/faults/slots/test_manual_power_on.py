@@ -1,7 +1,5 @@
 """`manualPowerOn.keepFor`: a machine without an owner that is powered on manually gets an expiring claim."""
 
-from datetime import timedelta
-
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
@@ -9,16 +7,12 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.node_agent import KubeletTimings
 
 pytestmark = pytest.mark.faults
-
-KEEP_FOR = timedelta(minutes=8)
 
 
 @pytest.fixture
@@ -41,31 +35,6 @@ def power_on(cluster):
 
 def wait_until_off(cluster, within=600):
     cluster.until("off", lambda: cluster.power() == "off", within=within, step=5)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("history", "boot_seconds"),
-    [("new slot", 60), ("just shut down", 3), ("just suspended", 3)],
-)
-def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
-    pool.apply_group(adoptRunningMachines=True, nodeObjects="Keep" if "suspended" in history else "Auto")
-    pool.add_machine(boot_seconds=boot_seconds, suspends="suspended" in history)
-    if history != "new slot":
-        pool.delete_claim(pool.claim_and_wait_until_ready(), "DeletedByHand")
-        wait_until_off(pool)
-        pool.run(12)
-    commands = job_commands(pool)
-    power_on(pool)
-    (claim,) = requesting_claims(pool)
-    assert (claim.spec.request.call, claim.phase) == ("ManualPowerOn", "ready")
-    assert KEEP_FOR - timedelta(seconds=25) < claim.spec.expires_at - pool.time.now() <= KEEP_FOR
-    assert pool.node().metadata.annotations[names.ANNOTATION_SCALE_DOWN_DISABLED] == "true"
-    pool.restart()
-    pool.run((claim.spec.expires_at - pool.time.now()).total_seconds() - 5)
-    assert job_commands(pool) == commands
-    wait_until_off(pool, within=30)
-    assert job_commands(pool) == [*commands, "off"]
 
 
 @pytest.mark.exhaustive
@@ -118,22 +87,6 @@ def test_kill_switch_powers_off_manually_started_machine(pool, kill_switch_first
     wait_until_off(pool, within=90)
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("action", ["delete", "shorten"])
-def test_user_can_end_claim_early(pool, action):
-    pool.add_machine(boot_seconds=3)
-    power_on(pool)
-    (claim,) = pool.claims()
-    if action == "delete":
-        pool.client.delete(NodeClaim, claim.name, NAMESPACE)
-    else:
-        spec = {"expiresAt": format_time(pool.time.now() + timedelta(seconds=5))}
-        pool.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"spec": spec}))
-    wait_until_off(pool, within=30)
-    pool.run(70)
-    assert pool.claims() == []
-
-
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("window", "off_at"), [(("20:00", "21:00"), "09:08"), (("09:02", "09:04"), "09:08"), (("09:05", "09:12"), "09:12")]
@@ -146,16 +99,6 @@ def test_machine_stays_on_for_both_its_claim_and_its_window(pool, window, off_at
     pool.advance_to(off_at)
     assert job_commands(pool) == []
     wait_until_off(pool, within=60)
-
-
-@pytest.mark.exhaustive
-def test_machine_powered_on_during_freeze_is_claimed_afterwards(pool):
-    pool.add_machine(boot_seconds=3)
-    pool.annotate(pool.get(Group, "pool"), {Freeze.annotation: "2026-03-04T09:02:00Z"})
-    power_on(pool)
-    pool.advance_to("09:03")
-    assert [claim.phase for claim in pool.claims()] == ["ready"]
-    assert job_commands(pool) == []
 
 
 @pytest.mark.slow

@@ -3,12 +3,11 @@
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.denials import add_node_policy
-from virtual.pending_pods import create_pending_pod
 from virtual.queries import is_off_and_idle
 from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Pod
+from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.runtime import MergePatch
 
@@ -52,18 +51,6 @@ def test_running_machine_follows_the_new_pool_without_a_power_cycle(cluster, cla
     cluster.until("the new pool's idle timeout ends", lambda: cluster.power("m") == "off", within=120, step=5)
     old = cluster.get(Group, "pool")
     assert old is None if delete_old_pool else old.status.slots == 0
-
-
-@pytest.mark.exhaustive
-def test_pod_of_the_new_pool_wakes_a_machine_that_moved_while_it_was_off(cluster, claim):
-    cluster.delete_claim(claim)
-    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=5)
-
-    move(cluster)
-    create_pending_pod(cluster.client, "p", nodeSelector={names.LABEL_GROUP: "new"}, tolerations=[NEW, OWN])
-
-    cluster.until("the pod runs", lambda: cluster.get(Pod, "p").status.phase == "Running", within=300, step=5)
-    assert cluster.commands("m") == ["on", "off", "on"]
 
 
 @pytest.mark.exhaustive

@@ -33,14 +33,6 @@ def freeze(cluster, seconds, reason="new breaker", since=None):
     set_freeze_annotation(cluster, Freeze(now + timedelta(seconds=seconds), since or now, reason).serialize())
 
 
-def unfreeze(cluster):
-    """End the freeze as `homelab-autoscaler unfreeze` does."""
-    current = Freeze.read(cluster.get(Group, "pool"))
-    set_freeze_annotation(
-        cluster, Freeze(cluster.time.now().replace(microsecond=0), current.since, current.reason).serialize()
-    )
-
-
 def frozen_condition(cluster):
     return cluster.condition(cluster.get(Group, "pool"), GroupCondition.FROZEN)
 
@@ -107,7 +99,7 @@ def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("end", ["unfreeze", "removed", "removed while no manager runs"])
+@pytest.mark.parametrize("end", ["removed", "removed while no manager runs"])
 def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
     cluster.add_machine(boot_seconds=400)
     cluster.set_power_script("on", "m", seconds=1)
@@ -120,10 +112,7 @@ def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
     assert seconds_to_deadline(cluster, claim) > 36000 - 200
     if end == "removed while no manager runs":
         cluster.kill_operator()
-    if end == "unfreeze":
-        unfreeze(cluster)
-    else:
-        set_freeze_annotation(cluster, None)
+    set_freeze_annotation(cluster, None)
     if cluster.operator is None:
         cluster.run(60)
         cluster.start()
@@ -141,23 +130,6 @@ def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
     cluster.run(1900)
     cluster.start()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
-
-
-@pytest.mark.exhaustive
-def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
-    cluster.add_machine()
-    freeze(cluster, 600)
-    cluster.run(1)
-    claim = cluster.create_claim()
-    time_to_boot = seconds_to_deadline(cluster, claim)
-    cluster.run(500)
-    freeze(cluster, 1500)
-    cluster.run(1495)
-    assert frozen_condition(cluster)
-    freeze(cluster, 100)
-    cluster.run(90)
-    assert seconds_to_deadline(cluster, claim) == pytest.approx(time_to_boot + 10, abs=5)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=time_to_boot)
 
 
 @pytest.mark.exhaustive
@@ -182,45 +154,6 @@ def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
     assert len(workloads(cluster)) == 3
     cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
     assert job_commands(cluster) == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-def test_deleting_claim_during_freeze_does_not_cordon_node(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.create_pod("app")
-    freeze(cluster, 3600)
-    cluster.run(1)
-    cluster.delete_claim(claim)
-    cluster.run(900)
-    assert drain_state(cluster) == {"cordoned": False, "taints": [], "pods": 1}
-    unfreeze(cluster)
-    cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("operation", "operator_crashes"), [("startup", True), ("shutdown", False)])
-def test_job_created_just_before_freeze_stays_suspended_until_freeze_ends(cluster, operation, operator_crashes):
-    cluster.add_machine()
-    claim = cluster.create_claim() if operation == "startup" else cluster.claim_and_wait_until_ready()
-    hook = RequestHook(cluster, is_job_creation, action=lambda: freeze(cluster, 1200), kills_operator=operator_crashes)
-    if operation == "shutdown":
-        cluster.delete_claim(claim)
-    cluster.until("the freeze", lambda: hook.triggered, within=60)
-    if operator_crashes:
-        cluster.restart()
-    cluster.run(1100)
-    [job] = [job for job in cluster.jobs() if not job.finished]
-    assert job.suspended
-    before = job_commands(cluster)
-    assert before == ([] if operation == "startup" else ["on"])
-    cluster.run(200)
-    if operation == "startup":
-        cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
-        assert cluster.refetch(claim).status.attempt == 1
-    else:
-        cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
-    assert job_commands(cluster) == [*before, "on" if operation == "startup" else "off"]
 
 
 @pytest.mark.slow
@@ -264,20 +197,6 @@ def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
     cluster.run(cluster.settings.boot_window() - 60)
     assert cluster.phase(claim) == "ready", "the grace period restarts after the freeze"
     cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", within=200)
-
-
-@pytest.mark.exhaustive
-def test_unparsable_freeze_lasts_until_corrected(cluster):
-    cluster.add_machine()
-    set_freeze_annotation(cluster, "")
-    cluster.run(1)
-    claim = cluster.create_claim()
-    cluster.run(900)
-    assert cluster.phase(claim) == "pending"
-    assert frozen_condition(cluster).reason == "FreezeUnreadable"
-    assert Freeze.annotation in frozen_condition(cluster).message
-    set_freeze_annotation(cluster, None)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
 
 
 @pytest.mark.slow

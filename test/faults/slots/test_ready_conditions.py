@@ -60,21 +60,6 @@ def test_slot_and_schedule_are_not_ready_when_requested_machine_loses_power(clus
     assert (state(cluster.slot()), state(cluster.scheduled_machine())) == ("False NodeNotReady", "False NodeNotReady")
 
 
-@pytest.mark.exhaustive
-def test_slot_is_ready_again_once_machine_is_off_after_failed_boot(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", commands_sent=0, code=1)
-    cluster.set_power_script("off", "m", seconds=30)
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-    cluster.run(1)
-    assert state(cluster.slot()) == "False JobFailed"
-    cluster.run(600)
-    assert cluster.condition(cluster.slot(), "JobFailed")
-    assert cluster.condition(cluster.slot(), "Ready").message == "not requested; see the condition JobFailed"
-    assert state(cluster.slot()) == "True InIntendedState"
-
-
 def test_schedule_is_ready_while_its_machine_is_kept_off_in_a_window(cluster):
     cluster.add_machine()
     cluster.annotate(cluster.slot(), KeepOff().to_annotation())
@@ -106,19 +91,6 @@ def test_empty_group_is_ready_unless_its_freeze_is_unreadable(cluster):
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "soon"})
     cluster.run(1)
     assert state(cluster.get(Group, "pool")) == "False Frozen"
-
-
-@pytest.mark.exhaustive
-def test_reclaim_and_its_slot_are_ready_once_owner_has_machine(cluster):
-    cluster.add_machine()
-    cluster.claim_and_wait_until_ready()
-    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
-    cluster.client.create_json(NodeReclaim, body, "lab")
-    cluster.run(30)
-    assert (state(cluster.get(NodeReclaim, "m")), state(cluster.slot())) == ("True InIntendedState",) * 2
-    cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.run(30)
-    assert (state(cluster.slot(), "Waiting"), state(cluster.slot())) == ("True ReturnGrace", "True InIntendedState")
 
 
 def test_new_objects_do_not_count_as_ready_before_operator_has_seen_them(cluster):

@@ -96,15 +96,11 @@ def test_different_group_labels_block_only_the_startup_of_that_slot(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("deleted", ["claim", "slot"])
-def test_different_group_labels_delay_the_shutdown_until_corrected(cluster, deleted):
+def test_different_group_labels_delay_the_shutdown_until_corrected(cluster):
     add_upstream_machine(cluster)
     claim = cluster.claim_and_wait_until_ready()
     set_long_label(cluster, "desk")
-    if deleted == "claim":
-        cluster.delete_claim(claim)
-    else:
-        cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.delete_claim(claim)
     cluster.run(900)
     assert (cluster.commands(), cluster.node().spec.unschedulable) == (["on"], False)
     assert cluster.condition(cluster.slot(), "InvalidSlot").reason == "GroupLabelsDiffer"

@@ -169,14 +169,12 @@ def override(cluster, how):
         cluster.apply_schedule(slot="host", killSwitch=True)
     elif how == "keep-off":
         OBSTACLES["kept off"](cluster)
-    elif how == "deletion":
-        cluster.client.delete(Node, "host", NAMESPACE)
     else:
         cluster.apply_group("hosts", ups=UPS_SPEC)
         cluster.ups.report(LOW_BATTERY)
 
 
-OVERRIDES = pytest.mark.parametrize("how", ["force", "kill switch", "keep-off", "deletion", "power cut"])
+OVERRIDES = pytest.mark.parametrize("how", ["force", "kill switch", "keep-off", "power cut"])
 
 
 @pytest.mark.exhaustive
@@ -222,22 +220,22 @@ def test_host_without_check_is_never_powered_off(cluster, kind, how):
     override(cluster, how)
     cluster.run(600)
     assert cluster.commands("host") == ["on"]
-    assert (cluster.slot("host") is None) == (how == "deletion")
 
 
 @pytest.mark.exhaustive
 @BOTH_KINDS
-def test_deleting_all_slots_at_once_stops_guest_before_host(cluster, kind):
+@pytest.mark.parametrize("deleted", [["m"], ["host"], ["host", "m"]], ids=" ".join)
+def test_deleting_slots_leaves_guest_and_host_on(cluster, kind, deleted):
     add_host(cluster, kind)
     add_guest(cluster)
     start_guest(cluster)
     cluster.scripts.use["host"].program = "guest 100 is running"
-    for name in ("host", "m"):
+    for name in deleted:
         cluster.client.delete(Node, name, NAMESPACE)
-    wait(cluster, lambda: cluster.slot() is None)
+    cluster.run(900)
     override(cluster, "power cut")
     cluster.run(300)
-    assert (cluster.commands(), cluster.commands("host")) == (["on", "off"], ["on"])
+    assert (cluster.commands(), cluster.commands("host")) == (["on"], ["on"])
 
 
 @pytest.mark.slow

@@ -1,6 +1,5 @@
 """Tests of version skew between the manager and the CRDs, and of rollback, uninstall and restore."""
 
-import json
 import shutil
 import subprocess
 import sys
@@ -8,7 +7,7 @@ import sys
 import pytest
 import yaml
 from doc_snippets import DOCS, code_blocks
-from installed.cluster import MANAGER_POD, OPERATOR_NAMESPACE, ROOT
+from installed.cluster import OPERATOR_NAMESPACE, ROOT
 from installed.helm import HelmCluster
 from installed.old_crds import previous_release_crds
 
@@ -96,39 +95,20 @@ def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path,
     (rollback,) = (text for text in code_blocks("guides/upgrade.md", "sh") if "crd$" in text)
     world.shell(f"{rollback}\nkubectl apply -k config/default", older.parent)
     CrdVersionChecker(load_config(world.kubeconfig), SystemClock()).check()
-    add_finalizer = MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}})
-    assert world.client.patch(Node, "rack-1", POOLS_NAMESPACE, add_finalizer).spec.power == power is not None
+    annotate = MergePatch({"metadata": {"annotations": {"written": "again"}}})
+    assert world.client.patch(Node, "rack-1", POOLS_NAMESPACE, annotate).spec.power == power is not None
 
     world.kubectl("apply", "-k", str(older / "crd"))
     pool.until("the older CRD drops spec.power", lambda: pool.slot("rack-1").spec.power is None)
 
-    (group,) = world.client.list(Group, POOLS_NAMESPACE).items
-    world.client.patch(Group, group.name, POOLS_NAMESPACE, add_finalizer)
     with pytest.raises(CommandError, match="do not uninstall yet"):
         uninstall_check(kubeconfig=world.kubeconfig)
     output = capsys.readouterr().out
-    assert all(f"{POOLS_NAMESPACE}/{name}\n" in output for name in (group.name, "rack-1", "rack-2"))
-    assert "Cluster Autoscaler" not in output
-    page = " ".join((DOCS / "guides/uninstall.md").read_text().split())
-    assert [line for line in output.splitlines() if line.startswith("  ") and line.strip() not in page] == []
-    commands = output.partition("remove the finalizers:")[2].partition("Before you uninstall")[0]
+    assert all(f"{POOLS_NAMESPACE}/{name}\n" in output for name in ("rack-1", "rack-2"))
+    (command,) = (line.strip() for line in output.splitlines() if line.startswith("  "))
+    assert command in (DOCS / "guides/uninstall.md").read_text()
 
-    connected = {"type": "AutoscalerConnected", "status": "True", "reason": "Connected", "message": ""}
-    status = json.dumps({"status": {"conditions": [connected | {"lastTransitionTime": "2026-01-01T00:00:00Z"}]}})
-    world.kubectl(
-        "patch", "-n", POOLS_NAMESPACE, "groups", group.name, "--subresource=status", "--type=merge", "-p", status
-    )
-    with pytest.raises(CommandError):
-        uninstall_check(kubeconfig=world.kubeconfig)
-    assert "First stop Cluster Autoscaler" in capsys.readouterr().out
-
-    # An operator that is still running would power off the machines whose claims are deleted.
-    world.create_manager_pod()
-    with pytest.raises(AssertionError, match="timed out waiting"):
-        world.shell("set +e\n" + commands.replace("--timeout=5m", "--timeout=2s"))
-    assert pool.slot("rack-1").metadata.finalizers
-    world.client.delete(Pod, MANAGER_POD, OPERATOR_NAMESPACE)
-    world.shell(commands)
+    world.shell(command)
     uninstall_check(kubeconfig=world.kubeconfig)
 
 

@@ -162,9 +162,9 @@ class E2EPool:
         return list(self._known_slots.values())
 
     def remove(self) -> None:
-        """Delete everything that the scenario created. The operator powers off the machines that are on."""
+        """Delete everything that the scenario created. The machines stay as they are."""
         self.last_known_slots()
-        for path in (SCHEDULES, SLOTS, CLAIMS, RECLAIMS, GROUPS):
+        for path in (GROUPS, SLOTS, SCHEDULES, CLAIMS, RECLAIMS):
             self._cluster.delete(path)
             self._cluster.until(f"{path} is empty", lambda path=path: not self._cluster.items(path))
         for name in self._secrets:

@@ -289,6 +289,10 @@ VIOLATIONS = {
     "S18 claimed": (NoObsoleteJobUnsuspended, lambda: booted().job("s", "shutdown").unsuspend("s")),
     "S18 not claimed": (NoObsoleteJobUnsuspended, lambda: HistoryBuilder().job("s", "startup").unsuspend("s")),
     "S10 no slot": (AllowedTargets, lambda: booted().delete("slot", "m").command("off", "c-startup")),
+    "S10 deleted slot": (
+        AllowedTargets,
+        lambda: booted().job("s", "shutdown").put("slot", "m", deletionTimestamp=timestamp_after(0)).unsuspend("s"),
+    ),
     "S10 no Job": (AllowedTargets, lambda: booted().command("off", "nobody")),
     "S10 another slot's Job": (AllowedTargets, lambda: booted().job("s", "shutdown", slot="n").command("off", "s")),
     "S10 control plane": (

@@ -59,11 +59,9 @@ rules:
       - infra.homecluster.dev
     resources:
       - groups
-      - nodes
     verbs:
       - get
       - list
-      - patch
       - watch
   - apiGroups:
       - infra.homecluster.dev
@@ -74,6 +72,15 @@ rules:
       - nodereclaims/status
     verbs:
       - patch
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodes
+    verbs:
+      - get
+      - list
+      - patch
+      - watch
   - apiGroups:
       - infra.homecluster.dev
     resources:

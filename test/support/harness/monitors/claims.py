@@ -19,7 +19,7 @@ from harness.monitors.base import (
     requests_machine,
 )
 from harness.monitors.ground_truth import node_of, node_ready
-from harness.monitors.power import is_abandoned
+from harness.monitors.power import is_abandoned, is_deleted
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_simulation.machines.machine import MANUAL_SENDER
@@ -51,7 +51,7 @@ class CompletedWhenOff(Monitor):
     started, the only available evidence is an acknowledged power-off. That is accepted if the machine powers off within
     seconds. The operator cannot see that a person has powered the machine on again until its node is Ready.
     A claim may also end while the machine stays on for that person, or because it is a standalone machine without an
-    activity check.
+    activity check. The claims of a deleted slot end at once.
     """
 
     guarantee = "S3"
@@ -89,6 +89,8 @@ class CompletedWhenOff(Monitor):
             return
         claim = after or before
         slot = claim["spec"]["slotRef"]["name"]
+        if is_deleted(slot, state):
+            return
         successors = [other for other in state.claims(slot) if is_committed(other) and phase(other) in ACTIVE_PHASES]
         handed_over = bool(successors) and phase(claim) in {"failed", "completed"} and not completes
         slot_body = state.objects.get(("slot", slot))

@@ -65,7 +65,7 @@ class NoPowerOffForFailedClaim(GroundTruthMonitor):
 class NoPowerOffUnderOwner(GroundTruthMonitor):
     """A machine that has an owner is powered off only if it has a Node and the operator powered it on.
 
-    Who powered it on does not matter for the kill switch, or if a user deletes the claim, the slot or the NodeReclaim.
+    Who powered it on does not matter for the kill switch, or if a user deletes the claim or the NodeReclaim.
     """
 
     guarantee = "S13"

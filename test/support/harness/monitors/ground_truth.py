@@ -56,7 +56,7 @@ class MachineFacts:
         shutdown_sent: A Job sent `off` after the last `on` from a Job.
         had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
         returned_at: When the owner returned the machine to its pool, if that applies to this run.
-        power_off_ordered: A user deleted the last claim or the slot, or used the kill switch.
+        power_off_ordered: A user deleted the last claim or used the kill switch.
         was_used: The slot has had a claim or a reclaim.
         failed_startup: The last claim failed before it was ready.
         failed_while_running: The last claim failed although its node was Ready.
@@ -108,8 +108,6 @@ class GroundTruthMonitor(Monitor):
             self._on_schedule(entry, state)
         elif entry.kind == "reclaim":
             self._on_reclaim(entry, state)
-        elif entry.kind == "slot" and _starts_deletion(entry):
-            self.facts[entry.name].power_off_ordered = True
         elif entry.kind == "slot" and is_kept_off(entry.name, entry.at, state):
             self.facts[entry.name].open_ended_claim_lost = False
 

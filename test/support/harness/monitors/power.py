@@ -11,6 +11,7 @@ from harness.monitors.base import (
     annotations,
     conditions,
     has_pending_request,
+    is_deleting,
     is_finished,
     is_suspended,
     job_slot,
@@ -196,7 +197,7 @@ class NoJobsWhileReclaimed(Monitor):
 
 
 class AllowedTargets(Monitor):
-    """Power commands come only from a Job of the machine's own slot.
+    """Power commands come only from a Job of the machine's own slot. None starts once that slot is deleted.
 
     A control-plane node is not powered off unless its slot sets `allowControlPlane`.
     """
@@ -213,6 +214,9 @@ class AllowedTargets(Monitor):
             elif job_slot(job) != entry.machine:
                 yield f"{entry.machine} got {entry.command} from a Job of slot {job_slot(job)}"
         job = unsuspended_job(entry)
+        is_power_job = job is not None and job_type(job) in {names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN}
+        if job is not None and is_power_job and is_deleted(job_slot(job), state):
+            yield f"Job {job['metadata']['name']} was unsuspended although slot {job_slot(job)} is deleted"
         if job is None or job_type(job) != names.JOB_TYPE_SHUTDOWN:
             return
         slot = state.objects.get(("slot", job_slot(job)))
@@ -221,6 +225,11 @@ class AllowedTargets(Monitor):
             return
         if set(names.CONTROL_PLANE_LABELS) & (node["metadata"].get("labels") or {}).keys():
             yield f"control-plane node {node['metadata']['name']} is being powered off"
+
+
+def is_deleted(slot: str, state: ReplayState) -> bool:
+    """Return whether the slot is gone or being deleted."""
+    return ("slot", slot) not in state.objects or is_deleting(state.objects["slot", slot])
 
 
 def is_abandoned(slot: dict[str, object] | None, claim: dict[str, object]) -> bool:

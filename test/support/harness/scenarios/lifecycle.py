@@ -200,9 +200,22 @@ def startup_job_fails_three_times(pool: PoolClient, machine: str) -> None:
 
 
 def slot_deletion(pool: PoolClient, machine: str) -> None:
-    """The slot is deleted while its machine is ready."""
+    """The slot is deleted while its machine is ready. The machine stays on."""
     pool.delete_slot(machine)
-    pool.until("the slot is gone", lambda: pool.slot_or_none(machine) is None)
+
+
+def slot_deleted_during_drain(pool: PoolClient, machine: str) -> None:
+    """The claim is deleted first, and the slot while a pod blocks the drain. The machine stays on."""
+    pool.run_protected_pod(f"node-{machine}")
+    pool.delete_claim(_only_claim(pool))
+    pool.until("cordoned", lambda: pool.node(f"node-{machine}").spec.unschedulable)
+    pool.delete_slot(machine)
+
+
+def wait_until_left_on(pool: PoolClient, machine: str) -> None:
+    """Wait until the slot, its claims and its Jobs are gone, and the Node accepts pods."""
+    pool.until("nothing is left", lambda: not (pool.slot_or_none(machine) or pool.claims() or pool.jobs()))
+    pool.until("its Node is uncordoned", lambda: not pool.node(f"node-{machine}").spec.unschedulable)
 
 
 def suspend(pool: PoolClient, machine: str) -> None:
@@ -310,7 +323,8 @@ LIFECYCLE_SCENARIOS = (
     Scenario(node_metadata, before=boot),
     Scenario(configured_metadata, before=boot),
     Scenario(manual_request_renewed, slot={"startup": "fails"}, virtual_only=True, benign=ACTIVATION_PATHS),
-    Scenario(slot_deletion, before=boot),
+    Scenario(slot_deletion, before=boot, wait_for_end=wait_until_left_on),
+    Scenario(slot_deleted_during_drain, before=boot, wait_for_end=wait_until_left_on),
     Scenario(
         suspend,
         before=_boot_and_sleep,
@@ -335,9 +349,6 @@ def wait_until_off(pool: PoolClient, machine: str) -> None:
     pool.until("no active or committed claim", lambda: not [c for c in pool.claims() if c.active or c.committed])
     pool.until("no unfinished Job", lambda: all(job.finished for job in pool.jobs()))
     pool.until("no node object", lambda: pool.node(f"node-{machine}") is None)
-    if pool.slot_or_none(machine) is None:
-        pool.until("its Jobs were collected", lambda: not pool.jobs())
-        return
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
     pool.until("no lock", lambda: not [key for key in pool.slot(machine).metadata.annotations if "/lock" in key])
     _wait_for_garbage_collection(pool)
