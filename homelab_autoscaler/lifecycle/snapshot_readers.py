@@ -105,6 +105,15 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
     return heartbeats.read(node, verify_lease=claim is not None)
 
 
+def claims_of(slot: Node, claims: Iterable[NodeClaim]) -> tuple[NodeClaim, ...]:
+    """Return the claims with the slot's name, except those that a deleted slot with the same name owns."""
+    return tuple(
+        claim
+        for claim in claims
+        if all(owner.uid == slot.uid for owner in claim.metadata.owner_references if owner.kind == "Node")
+    )
+
+
 def _unless_deleted(group: Group | None) -> Group | None:
     return None if group is None or group.deleting else group
 
@@ -151,7 +160,7 @@ class CachedSnapshotReader:
         slot = self._slots.get(name, namespace)
         if slot is None or (slot.deleting and not include_deleted):
             return None
-        claims = tuple(self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
+        claims = claims_of(slot, self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
         claim = claim_if_responsible(find_owning_claim(claims))
         node = node_for_claim(self._heartbeats, slot, claim, self._nodes.get(recorded_node_name(claim, slot)))
         return SlotSnapshot(
@@ -215,7 +224,7 @@ class UncachedSnapshotReader:
         slot = get_or_none(self._client, Node, name, namespace)
         if slot is None or (slot.deleting and not include_deleted):
             return None
-        claims = tuple(list_claims_for_slots(self._client, namespace, {name}))
+        claims = claims_of(slot, list_claims_for_slots(self._client, namespace, {name}))
         claim = claim_if_responsible(find_owning_claim(claims))
         node = get_or_none(self._client, CoreNode, recorded_node_name(claim, slot), namespace=None)
         node = node_for_claim(self._heartbeats, slot, claim, node)

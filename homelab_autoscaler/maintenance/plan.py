@@ -227,7 +227,6 @@ def _slot_blocker(snapshot: SlotSnapshot, group: Group, settings: Settings) -> s
         grace_end and f"its owner has just returned it, and may use it until {format_time(grace_end)}",
         snapshot.owning_claim is not None and "its last claim is still being cleaned up",
         locked_until(slot, now, settings) and "its slot is locked",
-        group.deleting and "its Group is being deleted",
     )
     return next((blocker for blocker in blockers if isinstance(blocker, str)), "")
 

@@ -18,6 +18,7 @@ from homelab_autoscaler.controllers.claim.cleanup import (
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
 from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
+from homelab_autoscaler.lifecycle.snapshot_readers import claims_of
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none
 
 if TYPE_CHECKING:
@@ -46,7 +47,7 @@ class ClaimReconciler:
             return Result(requeue_after=deps.settings.requeue_delay)
         if _must_be_left_alone(snapshot, claim):
             requeue_at = None  # An event on the object and a condition of the slot report the problem.
-        elif snapshot is None:
+        elif snapshot is None or not claims_of(snapshot.slot, [claim]):
             requeue_at = _reconcile_without_slot(deps, claim, now)
         elif claim.active:
             requeue_at = reconcile_active(deps, snapshot, claim)
@@ -95,12 +96,12 @@ def _must_be_left_alone(snapshot: SlotSnapshot | None, claim: NodeClaim) -> bool
 
 
 def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime | None:
-    """Handle a claim whose slot is missing, and return when to reconcile it again, if there is a specific time.
+    """Handle a claim whose slot is missing or was replaced. Return when to requeue, or None.
 
     A claim that never had a slot fails, and is deleted after its TTL.
     """
     # The cache has not seen a new slot yet, or the slot controller is finalizing a deleted one.
-    if get_or_none(deps.client, Node, claim.slot_name, claim.namespace):
+    if (slot := get_or_none(deps.client, Node, claim.slot_name, claim.namespace)) and claims_of(slot, [claim]):
         return now + timedelta(seconds=deps.settings.requeue_delay)
     has_slot_owner = any(reference.kind == "Node" for reference in claim.metadata.owner_references)
     if claim.committed or claim.phase is ClaimPhase.READY or has_slot_owner:
@@ -118,6 +119,5 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
     delete_at = finished_at + timedelta(seconds=retention_seconds)
     if now < delete_at:
         return delete_at
-    if not claim.deleting:
-        delete_claim(deps, claim)
+    delete_claim(deps, claim)
     return None

@@ -27,7 +27,7 @@ from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_changes, on_demand_taint_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.runtime import ConflictError, NotFoundError, Result, get_or_none, patch_metadata
+from homelab_autoscaler.runtime import NotFoundError, Result, get_or_none, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
 
@@ -86,8 +86,7 @@ def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
             f"{names.LABEL_EXCLUDE_FROM_BALANCERS}-`"
         )
         deps.recorder.event(slot, "Warning", events.NODE_LEFT_CORDONED, message)
-    if snapshot.is_reclaimed:
-        clear_request(deps.client, node)  # No controller would do that once the slot is gone.
+    clear_request(deps.client, node)  # No controller would remove a reclaim request once the slot is gone.
     clear_suspended(deps, node)
 
 
@@ -107,7 +106,7 @@ def delete_orphaned_reclaim(deps: Dependencies, request: Request) -> Result:
         return Result(requeue_after=max(MIN_REQUEUE_SECONDS, (delete_at - now).total_seconds()))
     if get_or_none(deps.client, Node, request.name, request.namespace) is None:  # The cache may lack a new slot.
         log.info("deleting NodeReclaim that has no slot", slot=request.name)
-        with contextlib.suppress(NotFoundError, ConflictError):
+        with contextlib.suppress(NotFoundError):
             deps.client.delete(NodeReclaim, orphan.name, orphan.namespace, uid=orphan.uid)
     return Result()
 

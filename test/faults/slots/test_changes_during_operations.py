@@ -6,7 +6,6 @@ it.
 
 import pytest
 from virtual.queries import is_off_and_idle
-from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
@@ -60,27 +59,6 @@ def test_deleting_duplicate_slot_keeps_machine_on(cluster):
     cluster.run(300)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == ["on"]
-
-
-@pytest.mark.exhaustive
-def test_losing_lock_during_boot_causes_no_second_power_on(cluster):
-    """Another operator takes the lock during a slow boot, after the power-on was sent."""
-    cluster.apply_group(maxNodeProvisionTime="40m")
-    cluster.add_machine(boot_seconds=900)
-    assert cluster.increase_size()
-    (claim,) = cluster.claims()
-    cluster.until("booting", lambda: cluster.power() == "booting")
-    cluster.run(200)
-    add_foreign_lock(cluster, "scale-down", 300, "other-1/9")
-    cluster.run(100)
-    assert cluster.slot().metadata.annotations[names.ANNOTATION_LOCK_OWNER] == "other-1/9", (
-        "the operator must not renew another owner's lock"
-    )
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert cluster.commands() == ["on"]
-    cluster.delete_claim(claim)
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-    assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.exhaustive

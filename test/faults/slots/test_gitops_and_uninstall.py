@@ -7,6 +7,7 @@ from virtual.request_hooks import RequestHook, is_job_creation
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.output.status_table import powered_on_machines
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.views.snapshot import read_remaining_objects
 from kube_sandbox.apimachinery import resources
 
@@ -139,6 +140,19 @@ def test_slot_that_is_created_again_adopts_its_machine(cluster, name):
     cluster.run(120)
     assert [(claim.slot_name, claim.phase) for claim in cluster.claims()] == [(name, "ready")]
     assert cluster.commands() == ["on"]
+
+
+def test_claim_of_a_force_deleted_slot_does_not_power_off_the_machine_of_its_replacement(cluster):
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(boot_seconds=3)
+    cluster.claim_and_wait_until_ready()
+    cluster.kill_operator()
+    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"finalizers": None}}))
+    delete_slot(cluster)
+    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
+    cluster.start()
+    cluster.run(120)
+    assert ([claim.spec.request.call for claim in cluster.claims()], cluster.commands()) == (["Adopt"], ["on"])
 
 
 @pytest.mark.slow

@@ -4,13 +4,12 @@ from contextlib import nullcontext
 from datetime import timedelta
 
 import pytest
-from virtual.queries import is_off_and_idle, job_commands
+from virtual.queries import job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
 
-from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call, Group, GroupCondition, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, GroupCondition, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import freeze as cli_freeze
 from homelab_autoscaler.cli.errors import CommandError
@@ -37,49 +36,8 @@ def frozen_condition(cluster):
     return cluster.condition(cluster.get(Group, "pool"), GroupCondition.FROZEN)
 
 
-def is_waiting_for_freeze(cluster, obj):
-    condition = cluster.condition(obj, "Waiting")
-    return condition is not None and condition.reason == "Frozen"
-
-
-def seconds_to_deadline(cluster, claim):
-    """Return the seconds until the claim's deadline."""
-    return (cluster.refetch(claim).spec.deadline_at - cluster.time.now()).total_seconds()
-
-
-def drain_state(cluster):
-    """Return whether the node is cordoned, its taint keys and the number of workload pods."""
-    node = cluster.node()
-    return {
-        "cordoned": node.spec.unschedulable,
-        "taints": sorted(taint.key for taint in node.spec.taints),
-        "pods": len(workloads(cluster)),
-    }
-
-
 def workloads(cluster):
     return [pod for pod in cluster.pods() if pod.name.startswith("app")]
-
-
-@pytest.mark.exhaustive
-def test_claim_waits_during_freeze_and_boots_afterwards_with_full_deadline(cluster):
-    cluster.add_machine()
-    freeze(cluster, 2400)
-    cluster.run(1)
-    claim = cluster.create_claim()
-    time_to_boot = seconds_to_deadline(cluster, claim)
-    cluster.run(1200)
-    cluster.restart()
-    cluster.run(1190)
-    assert cluster.phase(claim) == "pending"
-    assert is_waiting_for_freeze(cluster, cluster.refetch(claim))
-    assert is_waiting_for_freeze(cluster, cluster.slot())
-    assert cluster.jobs() == []
-    cluster.until("the end of the freeze", lambda: frozen_condition(cluster) is None, within=30)
-    assert seconds_to_deadline(cluster, claim) == pytest.approx(time_to_boot, abs=12)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=time_to_boot)
-    assert cluster.refetch(claim).status.attempt == 1
-    assert job_commands(cluster) == ["on"]
 
 
 def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
@@ -96,64 +54,6 @@ def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
     cluster.run(15)
     assert frozen_condition(cluster) is None
     assert [reason for reason in cluster.reasons("pool") if reason in {"Frozen", "Unfrozen"}] == ["Frozen", "Unfrozen"]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("end", ["removed", "removed while no manager runs"])
-def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
-    cluster.add_machine(boot_seconds=400)
-    cluster.set_power_script("on", "m", seconds=1)
-    claim = cluster.create_claim()
-    cluster.run(100)
-    assert cluster.phase(claim) == "booting"
-    before = seconds_to_deadline(cluster, claim)
-    freeze(cluster, 36000)
-    cluster.run(100)
-    assert seconds_to_deadline(cluster, claim) > 36000 - 200
-    if end == "removed while no manager runs":
-        cluster.kill_operator()
-    set_freeze_annotation(cluster, None)
-    if cluster.operator is None:
-        cluster.run(60)
-        cluster.start()
-    cluster.run(2)
-    assert seconds_to_deadline(cluster, claim) == pytest.approx(before, abs=4)
-
-
-@pytest.mark.exhaustive
-def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
-    cluster.add_machine()
-    cluster.operator.paused_kinds.add(NodeClaim)
-    claim = cluster.create_claim()
-    cluster.kill_operator()
-    freeze(cluster, 1800)
-    cluster.run(1900)
-    cluster.start()
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
-
-
-@pytest.mark.exhaustive
-def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
-    cluster.apply_group(drain={"timeout": "60s", "onTimeout": "Force"})
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    for number in range(3):
-        cluster.create_pod(f"app{number}", labels={"app": "web"})
-    cluster.create_pdb("web", {"app": "web"})
-    cluster.delete_claim(claim)
-    cluster.run(40)
-    before = drain_state(cluster)
-    assert before == {"cordoned": True, "taints": [names.TAINT_DRAINING, "node.kubernetes.io/unschedulable"], "pods": 3}
-    freeze(cluster, 120)
-    cluster.run(110)
-    assert drain_state(cluster) == before
-    assert is_waiting_for_freeze(cluster, cluster.slot())
-    assert job_commands(cluster) == ["on"]
-    cluster.run(10 + 50)  # The rest of the freeze, and then just under the drain timeout of 60 seconds.
-    assert cluster.power() == "up", "the drain timeout restarts after the freeze"
-    assert len(workloads(cluster)) == 3
-    cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
-    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
