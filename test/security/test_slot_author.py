@@ -85,7 +85,7 @@ def test_slot_author_cannot_change_a_control_plane_node(cluster, pool, author):
     marks = {"metadata": {"labels": {ROLE: ""}}, "spec": {"taints": [ROLE_TAINT]}}
     cluster.client.patch(CoreNode, name, None, MergePatch(marks))
     spec = {"allowControlPlane": True, "nodeLabels": {"a": "b"}, "nodeTaints": [{"key": "a", "effect": "NoExecute"}]}
-    slot = author.create_json(Node, slot_body(name, **spec), pool.namespace)
+    author.create_json(Node, slot_body(name, **spec), pool.namespace)
     with pytest.raises(DeniedError, match="is reserved"):
         author.patch(Node, name, pool.namespace, MergePatch({"spec": {"nodeLabels": {ROLE: ""}}}))
     claim = pool.create_manual_claim(name, name)
@@ -97,9 +97,6 @@ def test_slot_author_cannot_change_a_control_plane_node(cluster, pool, author):
     assert (node.spec.provider_id, node.spec.unschedulable) == ("", False)
     assert not {"a", names.LABEL_GROUP} & node.metadata.labels.keys()
     assert cluster.commands(name) == []
-    author.patch(
-        Node, name, pool.namespace, MergePatch({"metadata": {"annotations": {names.ANNOTATION_ABANDON: slot.uid}}})
-    )
     author.delete(Node, name, pool.namespace)
 
 
@@ -110,7 +107,7 @@ def test_operators_token_can_apply_and_remove_the_keys_of_a_slot(cluster, pool, 
     spec = {"nodeLabels": labels, "nodeAnnotations": {"note": "a"}, "nodeCapacity": {"cpu": 1000}}
     cluster.machine_without_slot(name)
     pool.until("the node is ready", lambda: pool.is_node_ready(name))
-    slot = author.create_json(Node, slot_body(name, **spec), pool.namespace)
+    author.create_json(Node, slot_body(name, **spec), pool.namespace)
     pool.create_manual_claim(name, name)
 
     def keys():
@@ -121,9 +118,6 @@ def test_operators_token_can_apply_and_remove_the_keys_of_a_slot(cluster, pool, 
     pool.until("it warns", lambda: any(c.type == "NodeCapacityMismatch" for c in pool.slot(name).status.conditions))
     author.patch(Node, name, pool.namespace, MergePatch({"spec": {"nodeLabels": None, "nodeAnnotations": None}}))
     pool.until("the keys are removed", lambda: not keys())
-    author.patch(
-        Node, name, pool.namespace, MergePatch({"metadata": {"annotations": {names.ANNOTATION_ABANDON: slot.uid}}})
-    )
     author.delete(Node, name, pool.namespace)
 
 

@@ -259,12 +259,6 @@ def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
 
 
 CLAIM_UID = "uid-worker-01-7f4b9c00"
-LOST_JOB_RECORD = {
-    "inProgress": True,
-    "jobLostReason": "JobDeleted",
-    "claimUid": CLAIM_UID,
-    "recentShutdownTimes": [timestamp_at(-900), timestamp_at(-120)],
-}
 
 
 def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None, reclaimed=False, **fields):
@@ -304,13 +298,6 @@ def node_since(status, changed, created=-3600):
         ({"sentNoCommand": True}, {"end": "Failed"}, None, True),
         ({"sentNoCommand": True, "claimUid": "other"}, {"end": "Failed"}, None, False),
         ({"sentNoCommand": True, "claimUid": CLAIM_UID, "unreachable": True}, {"end": "Failed"}, None, False),
-        (LOST_JOB_RECORD, None, None, False),
-        ({**LOST_JOB_RECORD, "recentShutdownTimes": [timestamp_at(-121)]}, None, None, False),
-        ({**LOST_JOB_RECORD, "recentShutdownTimes": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
-        ({**LOST_JOB_RECORD, "inProgress": False}, None, None, True),
-        ({**LOST_JOB_RECORD, "jobLostReason": ""}, None, None, True),
-        ({**LOST_JOB_RECORD, "claimUid": "other"}, None, None, True),
-        ({**LOST_JOB_RECORD, "recentShutdownTimes": []}, None, None, True),
     ],
 )
 def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(

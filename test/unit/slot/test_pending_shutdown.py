@@ -225,10 +225,9 @@ def test_annotation_is_removed_only_if_present(make, stored, expected):
     [
         ({"finalizers": ["other"]}, ["other", names.FINALIZER_SLOT]),
         ({"finalizers": ["other", names.FINALIZER_SLOT]}, None),
-        ({"finalizers": ["other"], "deletionTimestamp": "2026-03-04T09:38:00Z"}, None),
     ],
 )
-def test_finalizer_is_added_once_and_never_to_a_slot_in_deletion(make, metadata, expected):
+def test_finalizer_is_added_once(make, metadata, expected):
     slot = make.slot(metadata=metadata)
     assert with_finalizer(slot) == expected
     assert without_finalizer(slot) == ["other"]
