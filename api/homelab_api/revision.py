@@ -21,6 +21,7 @@ FIELD_DIGESTS: Final = (
     "dc42c0251d7acb80",  # 12
     "428ec6f68550d223",  # 13
     "bf61977eeda177fd",  # 14
+    "116debb3146c43f2",  # 15
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)

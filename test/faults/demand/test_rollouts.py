@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.daemon_sets import LONGHORN_MANAGER, DaemonSet
-from virtual.kept_nodes import NEVER_READY, ON_DEMAND, boots, sleeping_pool, sources, wait_until_off
+from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, sources, wait_until_off
 from virtual.pending_pods import create_pending_pod
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 

@@ -1,6 +1,5 @@
 """A machine stays on while its activity check does not report idle, and is powered off afterwards."""
 
-from dataclasses import replace
 from datetime import timedelta
 from types import SimpleNamespace
 

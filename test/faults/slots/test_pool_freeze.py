@@ -170,7 +170,7 @@ def test_pool_that_is_frozen_before_its_slots_exist_powers_no_machine(cluster):
     cluster.create_claim("off")
     cluster.run(600)
     assert (cluster.commands(), cluster.commands("off"), cluster.node().spec.unschedulable) == ([], [], False)
-    unfreeze(cluster)
+    set_freeze_annotation(cluster, None)
     cluster.until("both act", lambda: (cluster.commands(), cluster.commands("off")) == (["off"], ["on"]), step=5)
 
 
