@@ -33,8 +33,8 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     ProbedSlots,
     UncachedSnapshotReader,
 )
-from homelab_autoscaler.lifecycle.startup.cancel import UnlaunchedStartups
 from homelab_autoscaler.lifecycle.startup.overdue import OverdueStartups
+from homelab_autoscaler.lifecycle.startup.unlaunched import UnlaunchedStartups
 from homelab_autoscaler.lifecycle.status.metering import Metering
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.slot.node_protection import NodeProtection

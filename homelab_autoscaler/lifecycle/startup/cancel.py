@@ -10,7 +10,6 @@ boot (see `earlier_boot`). See docs/design/crash-safety.md.
 
 from __future__ import annotations
 
-import threading
 from typing import TYPE_CHECKING
 
 import structlog
@@ -25,9 +24,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
-
-_SlotKey = tuple[str, str]
-"""A slot's (namespace, name)."""
 
 
 def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
@@ -69,35 +65,3 @@ def _cancel_shutdown_if_job_never_created(deps: Dependencies, snapshot: SlotSnap
     deps.locks.release_and_annotate(snapshot.slot, annotations)
     deps.unlaunched.discard(snapshot.key)
     return True
-
-
-class UnlaunchedStartups:
-    """Tracks startups that recorded a pending shutdown but have not created their Job. Thread-safe.
-
-    The pending shutdown is written before the claim's finalizer and the Job. If either of those is denied, the machine
-    was never powered on and must not get a shutdown command. Only startups that this process began are tracked.
-    """
-
-    def __init__(self) -> None:
-        self._claim_uids: dict[_SlotKey, str] = {}
-        self._lock = threading.Lock()
-
-    def add(self, slot_key: _SlotKey, claim_uid: str) -> None:
-        """Record that this process is writing the claim's pending shutdown and that no Job exists yet."""
-        with self._lock:
-            self._claim_uids[slot_key] = claim_uid
-
-    def discard(self, slot_key: _SlotKey) -> None:
-        """Stop tracking the slot, for example because its Job may exist now and may send a command."""
-        with self._lock:
-            self._claim_uids.pop(slot_key, None)
-
-    def awaits_cancellation(self, snapshot: SlotSnapshot, claim_uid: str) -> bool:
-        """Return whether `cancel_obsolete_startup` is about to cancel the pending shutdown of this ended claim."""
-        is_tracked = self.claim_uid(snapshot.key) == claim_uid
-        return is_tracked and bool(pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid))
-
-    def claim_uid(self, slot_key: _SlotKey) -> str:
-        """Return the UID of the claim that certainly sent no power command, or ""."""
-        with self._lock:
-            return self._claim_uids.get(slot_key, "")

@@ -216,7 +216,7 @@ def _wait_for_probes(
 
 def _must_retry_after_timeout(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """Return whether the gate keeps trying although its timeout has expired."""
-    if can_pass_gate(snapshot) and snapshot.now < deps.operator.started_at + timedelta(minutes=1):
+    if can_pass_gate(snapshot) and abs(snapshot.now - deps.operator.started_at) < timedelta(minutes=1):
         return True  # The operator has only just started, so it has had no time to retry a failed patch.
     return deps.overdue_startups.has_pods_to_protect(snapshot)
 

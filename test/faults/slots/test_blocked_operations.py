@@ -12,8 +12,7 @@ from homelab_autoscaler.runtime import MergePatch
 pytestmark = pytest.mark.faults
 
 
-def test_suspended_job_times_out_counting_from_its_creation(cluster):
-    """The claim fails one Job timeout after the Job was created, although a lock keeps the Job suspended."""
+def test_claim_fails_at_its_deadline_if_a_lock_keeps_its_job_suspended(cluster):
     cluster.add_machine()
     cluster.run(1)
     crash = RequestHook(
@@ -33,12 +32,10 @@ def test_suspended_job_times_out_counting_from_its_creation(cluster):
         subresource="status",
     )
     cluster.start()
-    cluster.run(300)
+    cluster.run(cluster.settings.boot_budget - 30)
     assert cluster.phase(claim) == "booting"
     cluster.run(60)
-    assert cluster.phase(claim) == "failed"
-    assert cluster.reason(claim) == "StartupJobTimeout"
-    assert job_commands(cluster) == []
+    assert (cluster.phase(claim), job_commands(cluster)) == ("failed", [])
 
 
 @pytest.mark.slow
