@@ -20,7 +20,7 @@ from homelab_api.schema import DURATION_FIX
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.help import ADVANCED_HEADING
-from homelab_autoscaler.settings import CONFIGURABLE, ENV_PREFIX, Settings, to_seconds
+from homelab_autoscaler.settings import CONFIGURABLE, ENV_PREFIX, Settings, is_duration, to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -52,7 +52,12 @@ def with_settings_flags(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def _parameter(name: str) -> inspect.Parameter:
-    option = typer.Option(flag_name(name), help=field_descriptions(Settings)[name], rich_help_panel=ADVANCED_HEADING)
+    option = typer.Option(
+        flag_name(name),
+        help=field_descriptions(Settings)[name],
+        metavar="DURATION" if is_duration(CONFIGURABLE[name]) else "NUMBER",
+        rich_help_panel=ADVANCED_HEADING,
+    )
     annotation = Annotated[str | None, option]
     return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=None, annotation=annotation)
 
