@@ -34,11 +34,20 @@ def boot_deadline(claim: NodeClaim, snapshot: SlotSnapshot, settings: Settings) 
 def earlier_boot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
     """Return the deadline of the boot that the owning claim waits for, which may have passed. None if there is none."""
     claim, now, record = snapshot.owning_claim, snapshot.now, PendingShutdown.read(snapshot.slot)
-    superseded = filter(was_superseded_during_boot, snapshot.claims)
-    earlier = max(superseded, key=lambda other: other.status.started_at or now, default=None)
-    if earlier is None or claim is None or not claim.is_starting_up or claim.status.power_requested_at:
+    if claim is None or not claim.is_starting_up or claim.status.power_requested_at:
         return None
-    if record is None or not record.is_pending or (record.claim_uid == claim.uid and not record.carried_over):
+    # A boot is over once a later claim has become ready or has had its own startup.
+    others = (other for other in snapshot.claims if other.status.ready_at or other.status.job_name)
+    earlier = max(
+        (other for other in others if other.uid != claim.uid),
+        key=lambda other: other.status.ready_at or other.status.started_at or now,
+        default=None,
+    )
+    if earlier is None or not was_superseded_during_boot(earlier):
+        return None
+    if record is None and not snapshot.claim_needs_shutdown(earlier):
+        return None  # If a user has removed the record, the earlier claim's finalizer is the only evidence.
+    if record and (not record.is_pending or (record.claim_uid == claim.uid and not record.carried_over)):
         return None  # The earlier Job never ran, or a shutdown has followed.
     deadline = boot_deadline(earlier, snapshot, settings)
     has_job = any(job.name == earlier.status.job_name and not job.failed for job in snapshot.jobs)

@@ -85,6 +85,10 @@ def can_pass_gate(snapshot: SlotSnapshot) -> bool:
 
 
 def _booting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
-    """Return the owning claim if it is booting, unless the Node is not this slot's machine."""
+    """Return the owning claim if it is booting or at the readiness gate, unless the Node is not this slot's machine."""
     claim = snapshot.owning_claim
-    return claim if claim is not None and claim.phase is ClaimPhase.BOOTING and not snapshot.is_foreign_node else None
+    if claim is None or snapshot.is_foreign_node:
+        return None
+    # A claim that has waited for an earlier claim's boot is still pending at the gate.
+    is_at_gate = claim.phase is ClaimPhase.PENDING and claim.status.started_at is not None
+    return claim if is_at_gate or claim.phase is ClaimPhase.BOOTING else None

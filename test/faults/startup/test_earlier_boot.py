@@ -6,6 +6,7 @@ from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook
 
 from homelab_api.core import Job
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 pytestmark = pytest.mark.faults
 
@@ -81,6 +82,35 @@ def test_newer_claim_does_not_wait_for_a_job_that_was_never_unsuspended(cluster)
     RequestHook(cluster, lambda _, __, body: b'"booting"' in body, action=lambda: cluster.create_manual_claim("newer"))
     cluster.run(30)
     assert ({claim.phase for claim in cluster.claims()}, cluster.commands()) == ({"failed", "ready"}, ["on"])
+
+
+def test_script_is_not_repeated_if_the_pending_shutdown_annotation_is_removed(cluster):
+    claim = supersede_during_boot(cluster)
+    cluster.annotate(cluster.slot(), {PendingShutdown.annotation: None})
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+    assert cluster.commands() == ["on"]
+
+
+def test_third_claim_does_not_wait_for_a_boot_that_has_finished(cluster):
+    claim = supersede_during_boot(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.press_power_button()
+    cluster.run(90)
+    third = cluster.create_manual_claim("third")
+    cluster.until("ready", lambda: cluster.phase(third) == "ready", within=60)
+
+
+@pytest.mark.slow
+def test_timeout_at_the_gate_keeps_a_pod_that_started_during_an_operator_outage(cluster):
+    claim = supersede_during_boot(cluster)
+    cluster.until("committed", lambda: cluster.refetch(claim).committed, step=0.2)
+    cluster.kill_operator()
+    cluster.create_pod("app")
+    cluster.run(300)
+    cluster.set_taints({"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"})
+    cluster.start()
+    cluster.run(60)
+    assert cluster.commands() == ["on"]
 
 
 def test_deleting_the_waiting_claim_powers_the_machine_off(cluster):
