@@ -273,6 +273,12 @@ class SlotObjects:
         return is_shedding or self.takeover.is_forced or (schedule is not None and schedule.spec.kill_switch)
 
     @property
+    def off_orders(self) -> frozenset[str]:
+        """The names of the explicit reasons for which the machine must be powered off."""
+        orders = {"keep-off": self.keep_off, "urgent": self.is_shutdown_urgent, "power cut": self.is_shed}
+        return frozenset(name for name, applies in orders.items() if applies)
+
+    @property
     def is_unreachable_after_use(self) -> bool:
         """Whether the machine was in use until it stopped responding. It then gets no power-off."""
         record = self.activity

@@ -97,6 +97,8 @@ class DeniedJob(NamedTuple):
     claim_uid: str
     at: datetime
     message: str
+    off_orders: frozenset[str] = frozenset()
+    """The slot's `off_orders` when a shutdown was denied."""
 
 
 class Mounts:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import Final
 
+from homelab_api.conditions import sanitize_message
 from homelab_api.driver_catalog import is_relay
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
@@ -15,6 +16,8 @@ from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
 
 _DENIED_DRAIN_PAUSE: Final = timedelta(hours=6)
+_MAX_DENIAL_LENGTH: Final = 320
+"""Leaves room for the fix in the message of the condition `RequestDenied`."""
 
 
 def reclaimed(inputs: GuardInput) -> Blocked | None:
@@ -94,8 +97,10 @@ def api_denied(inputs: GuardInput) -> Blocked | None:
     snapshot, denied = inputs.snapshot, inputs.operator.denied_job(inputs.snapshot)
     if denied is None or inputs.job or (denied.operation, denied.claim_uid) != (inputs.operation, inputs.claim_uid):
         return None
+    if snapshot.off_orders - denied.off_orders and denied.operation is Operation.SHUTDOWN_NODE:
+        return None  # A new keep-off, `--force`, kill switch or power cut gets one try at once.
     until = denied.at + timedelta(seconds=inputs.settings.idle_resync)
-    message = f"the API server denied the last Job: {denied.message}"
+    message = f"the API server denied the last Job: {sanitize_message(denied.message, _MAX_DENIAL_LENGTH)}"
     # Only a real Job shows whether its pod is allowed, and that requires another drain. A rollback clears `job_name`.
     is_repeat = denied.operation is Operation.SHUTDOWN_NODE and not snapshot.shutdown_record.job_name
     may_evict = snapshot.is_shed or snapshot.now >= denied.at + _DENIED_DRAIN_PAUSE
@@ -105,6 +110,8 @@ def api_denied(inputs: GuardInput) -> Blocked | None:
             f". The shutdown is retried when the node is empty, at {format_time(denied.at + _DENIED_DRAIN_PAUSE)}, or "
             "when the operator restarts"
         )
+        if snapshot.keep_off is None:
+            message += f". To retry now, run `homelab-autoscaler keep-off {snapshot.slot.name}`"
     blocked = Blocked.without_condition(events.REQUEST_DENIED, message, Effect.CANCEL, until)
     return blocked if denied.at <= snapshot.now < until else None
 

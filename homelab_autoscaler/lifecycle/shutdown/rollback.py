@@ -148,7 +148,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     claim = snapshot.owning_claim
     # This delays the retry. The next reconcile would otherwise repeat the shutdown immediately.
     deps.denied_jobs[snapshot.key] = DeniedJob(
-        Operation.SHUTDOWN_NODE, claim.uid if claim else "", snapshot.now, reason
+        Operation.SHUTDOWN_NODE, claim.uid if claim else "", snapshot.now, reason, snapshot.off_orders
     )
     if snapshot.node is not None and snapshot.takeover.maybe_sent_at is None:
         deps.node_writer.uncordon(snapshot.node.name)

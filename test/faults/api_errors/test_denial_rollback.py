@@ -1,6 +1,7 @@
 """A shutdown that is denied after its drain is rolled back, and does not evict pods again and again."""
 
 import pytest
+from virtual.cli import run_cli
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.queries import is_off_and_idle, job_commands
 
@@ -78,6 +79,22 @@ def test_new_claim_ends_the_wait_after_a_denied_shutdown(cluster):
     cluster.until("ready", lambda: cluster.phase(again) == "ready", within=900, step=5)
     cluster.delete_claim(again)
     cluster.until("off", lambda: job_commands(cluster) == ["on", "off"], within=60)
+
+
+@pytest.mark.slow
+def test_keep_off_and_force_each_retry_a_denied_shutdown_once(cluster):
+    allow = shut_down_until_rollback(cluster, None)
+    cluster.run(20)
+    assert "keep-off m" in run_cli(cluster, "explain m -n lab")
+    run_cli(cluster, "keep-off m -n lab")
+    cluster.run(60)
+    assert (cluster.get(Pod, "app"), cluster.node().spec.unschedulable) == (None, False)
+    cluster.create_pod("app")
+    cluster.run(400)
+    assert cluster.get(Pod, "app")
+    allow()
+    run_cli(cluster, "unclaim m --force -n lab")
+    cluster.until("off", lambda: cluster.power() == "off", within=60)
 
 
 @pytest.mark.exhaustive
