@@ -20,7 +20,7 @@ from homelab_autoscaler.cli.connection import (
     complete_machines,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import warn
+from homelab_autoscaler.cli.errors import CommandError, warn
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.output.status_table import format_deadline
 from homelab_autoscaler.cli.pods import find_pod, is_pod_reference, pending_pod_references
@@ -122,8 +122,11 @@ def _explain_machine(cluster: Cluster, name: str) -> Explanation:
         return snapshot and replace(snapshot, schedules=tuple(list_slot_schedules(client, slot)))
 
     snapshot = read(target)
-    if snapshot is None:  # The slot is being deleted, or was deleted after the lookup above.
-        raise cluster.not_found("machine", name, [])
+    if snapshot is None:
+        raise CommandError(
+            f"slot {name} is being deleted, and its machine stays as it is. If the slot does not disappear, run "
+            f"`{program_name()} doctor`."
+        )
     slot_schedules = SlotSchedules(ScheduleStateCache())
     schedule_text = slot_schedules.describe(snapshot.schedules, snapshot.now)
     closed_schedule = slot_schedules.find_closed(snapshot.schedules, snapshot.now)
