@@ -38,12 +38,13 @@ from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
-from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
+from homelab_autoscaler.lifecycle.shutdown.rollback import abort_without_group, pause_drain
 from homelab_autoscaler.lifecycle.startup.cancel import cancel_obsolete_startup
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from datetime import datetime
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.controllers.job_monitor import JobMonitorReconciler
@@ -117,6 +118,12 @@ STAGES: Final = (
         on_stop=END,
     ),
     Stage(steps=(power_on.taint_sleeping_node, power_on.reclaim_resumed_machine), on_stop=END, on_denial=LAST_STAGE),
+    Stage(
+        when=lambda snapshot, _: snapshot.group is None and not snapshot.is_reclaimed,
+        steps=(resolve_stopped_job, abort_without_group),
+        on_stop=END,
+        on_denial=ContinueAt.NEXT_STAGE,
+    ),
     Stage(steps=(status.check_config,), on_stop=LAST_STAGE),
     Stage(
         when=lambda snapshot, _: snapshot.is_reclaimed,
@@ -185,13 +192,16 @@ class SlotReconciler:
     def __init__(self, deps: ControllerDependencies, monitor: JobMonitorReconciler) -> None:
         self._deps = deps
         self._monitor = monitor
+        self._missing_since: dict[Request, datetime] = {}
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one slot."""
         deps = self._deps
         snapshot = deps.snapshots.read(request.namespace, request.name, include_deleted=True)
         if snapshot is None:
-            return finalizer.delete_orphaned_reclaim(deps, request)
+            missing_since = self._missing_since.setdefault(request, deps.clock.now())
+            return finalizer.delete_orphaned_reclaim(deps, request, missing_since)
+        self._missing_since.pop(request, None)
         if snapshot.slot.deleting:
             return finalizer.finalize(deps, snapshot)
         result, target = CONTINUE, ContinueAt.NEXT_STAGE

@@ -10,26 +10,34 @@ and not being deleted.
 from __future__ import annotations
 
 import contextlib
-from datetime import timedelta
+from dataclasses import replace
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 import structlog
 
 from homelab_api import names
+from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim_of_deleted_slot
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.slot import cleanup, conditions
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend
+from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, list_slot_jobs, recorded_job_names
 from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
-from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_changes, on_demand_taint_patch
+from homelab_autoscaler.lifecycle.node.patches import (
+    cleanup_patch,
+    has_drain_changes,
+    on_demand_taint_patch,
+    scale_down_patch,
+)
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, Result, get_or_none, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
+from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -40,12 +48,18 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 
-def finalize(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Result:
+def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     """Stop a deleted slot's Jobs, clean up its Node, delete its claims and remove its finalizer, in this order.
 
     Suspended Jobs and claims outlast the Node's cleanup, because they show whether a power-off may have been sent. The
     slot outlasts its claims, because a new slot with the same name would power the machine off for a deleted claim.
     """
+    # No later reconcile would find a cordon or a Job that the caches do not show yet.
+    snapshot = replace(
+        cached,
+        node=get_or_none(deps.client, CoreNode, cached.node_name),
+        jobs=tuple(list_slot_jobs(deps.client, cached.slot, recorded_job_names(cached.slot, cached.claims))),
+    )
     slot, jobs = snapshot.slot, snapshot.unfinished_jobs()
     started_jobs = [job for job in jobs if not (job.deleting or is_awaiting_unsuspend(job))]
     for job in started_jobs:
@@ -73,13 +87,13 @@ def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     if node is None or snapshot.is_foreign_node or older_slot is not None:
         return
     has_unknown_result = snapshot.unrecorded_shutdown_job or snapshot.missing_shutdown_job
-    if (has_unknown_result or snapshot.takeover.maybe_sent_at) and snapshot.may_be_running:
-        node, _ = deps.node_writer.try_apply(node, on_demand_taint_patch(node, group=None))
-        problem = "a power-off command may have been sent" if has_drain_changes(node) else ""
-    else:
-        node, error = deps.node_writer.try_apply(node, cleanup_patch(node))
-        problem = error.message if error else ""
-    if problem:
+    may_power_off = (has_unknown_result or snapshot.takeover.maybe_sent_at) and snapshot.may_be_running
+    patch = on_demand_taint_patch(node, group=None) if may_power_off else cleanup_patch(node)
+    node, error = deps.node_writer.try_apply(node, merge(patch, scale_down_patch(node, disable=False)))
+    if error and not error.is_persistent:
+        raise error
+    if error or (may_power_off and has_drain_changes(node)):
+        problem = error.message if error and not may_power_off else "a power-off command may have been sent"
         message = (
             f"node {node.name} stays cordoned: {problem}. To use it again, run `kubectl uncordon {node.name}; kubectl "
             f"taint node {node.name} {names.TAINT_DRAINING}-; kubectl label node {node.name} "
@@ -90,18 +104,17 @@ def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     clear_suspended(deps, node)
 
 
-def delete_orphaned_reclaim(deps: Dependencies, request: Request) -> Result:
+def delete_orphaned_reclaim(deps: Dependencies, request: Request, slot_missing_since: datetime) -> Result:
     """Delete a NodeReclaim whose slot is gone, so that it does not block a future slot of the same name.
 
-    A new NodeReclaim is kept for a while, because it may have been applied just before its slot.
+    It is kept for the return grace period, because the slot may be applied again while the owner uses the machine.
     """
     orphan = deps.snapshots.orphaned_reclaim(request.namespace, request.name)
     if orphan is None or orphan.deleting:
         return Result()
     now = deps.clock.now()
-    # Reuse the setting for how long a new slot waits for its first claim before its machine is powered off.
-    wait_for_slot = timedelta(seconds=deps.settings.never_used_wait)
-    delete_at = (orphan.metadata.creation_timestamp or now) + wait_for_slot
+    orphaned_at = max(orphan.metadata.creation_timestamp or now, slot_missing_since)
+    delete_at = orphaned_at + timedelta(seconds=deps.settings.return_grace)
     if now < delete_at:
         return Result(requeue_after=max(MIN_REQUEUE_SECONDS, (delete_at - now).total_seconds()))
     if get_or_none(deps.client, Node, request.name, request.namespace) is None:  # The cache may lack a new slot.

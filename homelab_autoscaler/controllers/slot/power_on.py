@@ -28,9 +28,10 @@ from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.lifecycle.node.patches import returning_patch
+from homelab_autoscaler.lifecycle.node.patches import drain_taint_time, returning_patch
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
+from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
@@ -181,6 +182,13 @@ def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     if snapshot.power is PowerState.OFF:
         # The kubelet runs, but the node is not Ready. That counts as off, so a claim would send a power-on command.
         return CONTINUE
+    drained_at = drain_taint_time(snapshot.node) if snapshot.node else None
+    created_at = snapshot.slot.metadata.creation_timestamp
+    if drained_at and created_at and drained_at <= created_at:
+        # A deleted slot has left the taint, because it may have sent a power-off.
+        until = created_at + timedelta(seconds=deps.settings.lock_timeout)
+        if snapshot.now < until:
+            return StepResult(until, (conditions.earlier_shutdown_possible(until),))
     try:
         # `read_at=None` makes the factory read the slot uncached first. Adoption is rare, so the cost is small.
         claim = deps.claim_factory.create(snapshot.slot, ClaimRequest(ADOPTION), read_at=None)

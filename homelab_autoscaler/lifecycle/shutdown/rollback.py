@@ -87,6 +87,19 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
         deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_DENIED, message)
 
 
+def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
+    """Abort the shutdown of a slot whose Group is gone, unless its Job may have run. Return whether it was aborted."""
+    snapshot = deps.uncached_snapshots.read(*cached.key) if cached.shutdown_record.in_progress else None
+    if snapshot is None or snapshot.group is not None or not snapshot.shutdown_record.in_progress:
+        return False
+    if snapshot.unrecorded_shutdown_job or snapshot.missing_shutdown_job or deps.locks.conflict(snapshot.slot):
+        return False
+    if not all(deps.jobs.cancel(job) for job in snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)):
+        return False
+    abort(deps, snapshot, "the slot has no Group")
+    return True
+
+
 def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """Pause a drain in progress during a freeze. Return whether the slot was patched.
 

@@ -240,7 +240,7 @@ def test_rejected_removal_of_reclaim_taint_is_retried_with_backoff(reclaimed, en
     assert len(reclaimed.operator.client.transport.writes) - writes_before < 25
     assert "MachineReturned" not in reclaimed.reasons()
     denier.rules.clear()
-    reclaimed.until("untainted", lambda: not has_taint(reclaimed.node(), "NoExecute"), within=330, step=5)
+    reclaimed.until("untainted", lambda: not has_taint(reclaimed.node(), "NoExecute"), within=630, step=5)
     assert reclaimed.commands() == ["on"]
 
 

@@ -75,7 +75,7 @@ def test_slot_and_reclaim_are_both_removed_in_any_order_and_machine_state(cluste
     sent = cluster.commands()
     cluster.run(60)
     assert cluster.commands() == sent, "a reclaimed machine must receive no power command"
-    cluster.until("nothing is left", lambda: is_everything_deleted(cluster), within=300)
+    cluster.until("nothing is left", lambda: is_everything_deleted(cluster), within=660, step=10)
     assert cluster.node() is None or not cluster.node().spec.unschedulable
 
 
@@ -94,7 +94,7 @@ def test_reclaim_orphaned_by_crash_is_deleted_after_restart(cluster):
     cluster.until("the operator crashed before deleting the NodeReclaim", lambda: hook.triggered)
     assert cluster.slot() is None
     cluster.restart()
-    cluster.until("nothing is left", lambda: is_everything_deleted(cluster), within=60)
+    cluster.until("nothing is left", lambda: is_everything_deleted(cluster), within=660, step=10)
     assert cluster.commands() == ["on"]
 
 

@@ -2,16 +2,21 @@
 
 import pytest
 from virtual.cluster import run_sync
+from virtual.operator import pause_watch_events
 from virtual.request_hooks import RequestHook, is_job_creation
 
+from homelab_api import names
+from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.output.status_table import powered_on_machines
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.views.snapshot import read_remaining_objects
 from kube_sandbox.apimachinery import resources
 
 pytestmark = pytest.mark.faults
+
+NODE_PATCH = ("PATCH", "/api/v1/nodes/node-m")
 
 
 @pytest.mark.slow
@@ -38,6 +43,13 @@ def delete_slot(cluster, **options):
 
 def delete_group(cluster):
     cluster.client.delete(Group, "pool", "lab")
+
+
+def replace_slot(cluster, after=0):
+    delete_slot(cluster)
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, within=10)
+    cluster.run(after)
+    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
 
 
 def delete_paths(cluster, *paths):
@@ -103,21 +115,25 @@ def test_deletion_just_before_the_uncached_check_keeps_the_job_suspended(cluster
     assert cluster.commands() == commands
 
 
-@pytest.mark.parametrize(
-    ("job", "script", "is_cordoned"),
-    [
-        ("suspended", {}, False),
-        ("waits for its image", {"image_missing": True}, False),
-        ("runs", {"commands_sent": 0, "seconds": 100}, True),
-        ("succeeded", {"commands_sent": 0}, True),
-    ],
-)
-def test_node_of_deleted_slot_stays_cordoned_only_if_a_power_off_may_have_been_sent(cluster, job, script, is_cordoned):
+SHUTDOWN_JOBS = [
+    ("suspended", {}, False),
+    ("waits for its image", {"image_missing": True}, False),
+    ("runs", {"commands_sent": 0, "seconds": 100}, True),
+    ("succeeded", {"commands_sent": 0}, True),
+]
+
+
+def begin_shutdown(cluster, job, script):
     cluster.add_machine(boot_seconds=3)
     cluster.set_power_script("off", "m", **script)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
     RequestHook(cluster, is_job_creation, kills_operator=job == "suspended")
     cluster.run(15)
+
+
+@pytest.mark.parametrize(("job", "script", "is_cordoned"), SHUTDOWN_JOBS)
+def test_node_of_deleted_slot_stays_cordoned_only_if_a_power_off_may_have_been_sent(cluster, job, script, is_cordoned):
+    begin_shutdown(cluster, job, script)
     delete_slot(cluster, propagation="Orphan")
     cluster.restart()
     cluster.until("the slot is gone", lambda: cluster.slot() is None, within=60)
@@ -165,3 +181,50 @@ def test_boot_does_not_fail_while_the_group_is_missing(cluster):
     cluster.apply_group()
     cluster.run(30)
     assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])
+
+
+@pytest.mark.parametrize("trouble", ["stale cache", "server error"])
+def test_deleted_slot_leaves_nothing_of_its_drain_on_the_node(cluster, trouble):
+    cluster.add_machine(boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.create_pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    with pause_watch_events(cluster.operator, *([CoreNode] if trouble == "stale cache" else [])):
+        cluster.delete_claim(claim)
+        cluster.until("cordoned", lambda: cluster.node().spec.unschedulable, within=10)
+        if trouble == "server error":
+            cluster.intercept_requests(lambda *request: (500, b"") if request == NODE_PATCH else None)
+        delete_slot(cluster)
+        cluster.run(5)
+    cluster.intercept_requests(lambda *_: None)
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, within=60)
+    assert not cluster.node().spec.unschedulable
+    assert names.ANNOTATION_SCALE_DOWN_DISABLED not in cluster.node().metadata.annotations
+
+
+@pytest.mark.parametrize(("job", "script", "is_cordoned"), SHUTDOWN_JOBS)
+def test_deleted_group_keeps_the_cordon_only_if_a_power_off_may_have_been_sent(cluster, job, script, is_cordoned):
+    begin_shutdown(cluster, job, script)
+    delete_group(cluster)
+    cluster.restart()
+    cluster.run(30)
+    assert (cluster.commands(), cluster.node().spec.unschedulable) == (["on"], is_cordoned)
+
+
+def test_slot_that_is_created_again_does_not_uncordon_a_machine_that_is_powering_off(cluster):
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(boot_seconds=3)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.until("the power-off was sent", lambda: "off" in cluster.commands())
+    replace_slot(cluster)
+    cluster.run(120)
+    assert (cluster.commands(), cluster.node().spec.unschedulable) == (["on", "off"], True)
+
+
+def test_slot_that_is_created_again_soon_is_still_reclaimed(cluster):
+    cluster.add_machine(on=True, boot_seconds=3)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
+    cluster.run(700)
+    replace_slot(cluster, after=300)
+    cluster.run(120)
+    assert (cluster.commands(), cluster.slot().status.phase) == ([], "reclaimed")
