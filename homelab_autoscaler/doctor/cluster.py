@@ -97,7 +97,7 @@ def check_operator(state: DoctorState) -> Iterator[Finding]:
         yield check.passed(sanitize_message(f"The operator is running (leader: {leader.spec.holder_identity})."))
     elif state.leader_leases:
         yield check.failed("The operator is not running. Its leader Lease has expired.", fix=_CHECK_PODS_FIX)
-    elif len(unreconciled) < len(state.slots):  # An operator without leader election has no Lease.
+    elif len(unreconciled) < len(state.slots):  # An operator has run, but its Lease was not found.
         yield check.warning("The operator has no leader Lease, so it may not be running.", fix=_CHECK_PODS_FIX)
     else:
         yield check.failed("No running operator was found.", fix=f"Install the Helm chart. {_CHECK_PODS_FIX}")

@@ -202,8 +202,8 @@ class EnergyTotals(NamedTuple):
 class PackedEnergy:
     """An `EnergyRecord` whose days are held as JSON text. It is read and written as a plain `EnergyRecord`.
 
-    As models, the 31 days take 40 KiB, twice as much as the rest of a slot. With 10,000 slots, the operator would
-    exceed its memory target of 600 MiB.
+    As models, the 31 days take 40 KiB, twice as much as the rest of a slot. With 1,000 slots, the operator would
+    use about 40 MiB more.
     """
 
     _record_without_days: EnergyRecord

@@ -1,4 +1,4 @@
-"""Adds the validating webhook and its certificates to the manager, and builds the policy for Job pods."""
+"""Adds the validating webhook and its certificates to the manager, and protects its credentials from Jobs."""
 
 from __future__ import annotations
 

@@ -151,7 +151,7 @@ class RunningOperatorState(OperatorState):
         return self._previous_controller.describe_active_controller(now)
 
     def denied_job(self, snapshot: SlotSnapshot, /) -> DeniedJob | None:
-        """Look up the denials that this process has seen."""
+        """Look up the Job in memory. A restart of the operator clears the entry."""
         return self._deps.denied_jobs.get(snapshot.key)
 
     def lock_conflict(self, slot: Node, /) -> LockHeldError | None:

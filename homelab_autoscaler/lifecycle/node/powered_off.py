@@ -41,8 +41,7 @@ def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     Both stay until the kubelet runs, even if the machine is requested in the meantime. The condition requires a
     successful shutdown Job, so that a crashed machine does not look powered off.
 
-    A denied write does not fail the reconcile. The API client has already passed the denial to `ApiDenials`, which
-    reports it.
+    A denied write does not fail the reconcile. `ErrorReporter` reports it.
     """
     node = snapshot.node
     if node is None or node.deleting or snapshot.identity.wrong_machine_message:

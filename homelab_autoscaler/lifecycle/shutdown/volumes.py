@@ -38,7 +38,7 @@ class VolumeReader:
         """Return the names of the volumes attached to the Node.
 
         VolumeAttachments have no field selector for the Node, so all of them are listed. If the list is denied, the
-        result is None, so that the shutdown can continue. `ApiDenials` sees the response and reports the denial.
+        result is None, so that the shutdown can continue. `ErrorReporter` reports the denial.
         """
         try:
             attachments = self._client.list(VolumeAttachment).items

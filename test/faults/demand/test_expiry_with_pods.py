@@ -33,11 +33,10 @@ def boot_for_three_minutes(cluster, **machine):
     create_pending_pod(cluster.client, "work", tolerations=[{"operator": "Exists", "effect": "NoExecute"}])
 
 
-def expire_on_unusable_node(cluster, *, is_hung=False):
+def expire_on_unusable_node(cluster):
     boot_for_three_minutes(cluster)
     cluster.run(100)
     cluster.set_taints(STARTING)
-    cluster.set_behaviour("m", kubelet_hung=is_hung)
     cluster.run(200)
     assert "pods still need the machine" in cluster.condition(cluster.slot(), "Waiting").message
 

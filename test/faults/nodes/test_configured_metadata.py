@@ -18,7 +18,6 @@ ZONE, SERIAL = "topology.kubernetes.io/zone", "example.com/serial"
 LABELS_RECORD = "infra.homecluster.dev/applied-node-labels"
 ANNOTATIONS_RECORD = "infra.homecluster.dev/applied-node-annotations"
 SPEC = {"nodeLabels": {ZONE: "attic", "rack": "1"}, "nodeAnnotations": {SERIAL: "A 1"}}
-DROPPED = {"nodeLabels": None, "nodeAnnotations": None}
 APPLIED = {ZONE: "attic", "rack": "1", SERIAL: "A 1", LABELS_RECORD: f"rack,{ZONE}", ANNOTATIONS_RECORD: SERIAL}
 
 

@@ -13,7 +13,6 @@ from homelab_autoscaler.slot.freeze import Freeze
 pytestmark = pytest.mark.faults
 
 STARTUP_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
-PAST_ALL_TIMEOUTS = 1200
 
 
 def set_cordon(cluster, *, cordoned):

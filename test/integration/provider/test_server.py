@@ -18,8 +18,6 @@ from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_autoscaler.provider.server import SERVICE, ProviderError, ProviderOptions
 from homelab_autoscaler.runtime.certs import KeyPair, create_ca, issue_client_certificate
 
-LOCAL = "127.0.0.1:0"
-
 
 def list_groups(channel, timeout=5):
     return pb_grpc.CloudProviderStub(channel).NodeGroups(pb.NodeGroupsRequest(), timeout=timeout)
