@@ -46,7 +46,7 @@ class Constants(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid", defer_build=True)
 
     lock_hold_limit: float = 86400.0
-    """Maximum time to respect another process's lock unless renewed. A longer stored grace period is invalid too."""
+    """Maximum time to respect another process's lock unless renewed. Also the limit of a stored return grace period."""
     job_failure_target_grace: float = 30.0
     """Time until a Job with the FailureTarget condition counts as failed."""
     job_pod_wait: float = 20.0

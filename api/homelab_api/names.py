@@ -64,7 +64,7 @@ JOB_TYPE_RECLAIM: Final = "reclaim"
 
 # Finalizers
 FINALIZER_SLOT: Final = f"{GROUP}/slot"
-"""On a slot whose machine may be on or whose Node has the operator's taints, so that a deletion can clean up."""
+"""On a slot whose machine may be on or whose Node has the operator's taints, for cleanup on deletion."""
 FINALIZER_MACHINE: Final = f"{GROUP}/machine"
 """On a claim once its startup is committed. The machine may be on, so deleting the claim must power it off."""
 FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"

@@ -1,4 +1,4 @@
-"""The order in which free slots are claimed, and the times until which a slot is avoided.
+"""The order in which free slots are claimed, and how long a slot is avoided.
 
 The order depends on the slots' prices, which are also parsed here. See docs/design/provider.md.
 """

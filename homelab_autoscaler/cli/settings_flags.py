@@ -82,7 +82,7 @@ def read_settings(flag_values: Mapping[str, str | None], time_factor: float = 1.
 
 
 def _read_environment() -> dict[str, str]:
-    """Return the values of the environment variables with `ENV_PREFIX`, by setting."""
+    """Return the values of the environment variables that start with `ENV_PREFIX`, by setting name."""
     settings = {env_var_name(name): name for name in CONFIGURABLE}
     own = [key for key in os.environ if key.upper().startswith(ENV_PREFIX) and not _SERVICE_LINK.fullmatch(key)]
     if unknown := [key for key in own if key.upper() not in settings]:

@@ -39,7 +39,7 @@ class LastError(NamedTuple):
 
     Attributes:
         subject: The object on which to report the error.
-        since: When the first of the consecutive reconciles failed.
+        since: When the current series of failed reconciles began.
         at: When this error occurred.
     """
 
@@ -96,7 +96,7 @@ class ErrorReporter:
         self._find_subject = find_subject or deps.cached.slots.get
 
     def reconcile(self, request: Request) -> Result:
-        """Run the wrapped reconciler. After an error, requeue, because no watch event reports the end of a denial."""
+        """Run the wrapped reconciler. After an error, requeue, because no watch event shows when the cause is fixed."""
         errors: list[LastError] = []
         token = _errors.set(errors)
         try:

@@ -82,7 +82,7 @@ class Dependencies:
         cached: The objects in the informer caches.
         operator: What guards and claim sources read in addition to a snapshot.
         protection: Decides which nodes must not be changed or powered off.
-        last_errors: The API error of each controller and request whose last reconcile had one.
+        last_errors: The API error of the last reconcile, if any, by controller and reconcile request.
         denied_jobs: The last Job of each slot that was rolled back because of a denial.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `drainer`.
         unlaunched: The startups that have recorded a pending shutdown but have not created their Job.
@@ -122,7 +122,7 @@ class Dependencies:
         self.power_status = PowerConditionTracker(client, self.pods)
         self.unlaunched = UnlaunchedStartups()
         self.overdue_startups = OverdueStartups(client, settings)
-        # Startups on circuits begin one at a time. Simultaneous ones could keep giving way to each other's Jobs.
+        # Startups on circuits begin one at a time. Otherwise two could each keep waiting for the other's Job.
         self.circuit_lock = threading.Lock()
 
         # Readers.

@@ -131,7 +131,7 @@ class SlotObjects:
 
     @cached_property
     def clock_freeze(self) -> ActiveFreeze | None:
-        """The freeze of a machine with an event from a clock that was ahead. The order of its events is unknown."""
+        """The freeze that applies while the machine's last event is in the future, for example after a clock reset."""
         slot, last, record = self.slot, self.slot.status.last_claim, self.power_on_record
         times = [obj.metadata.creation_timestamp for obj in (*self.claims, *self.jobs)]
         times += [entry.last_transition_time for claim in self.claims for entry in claim.status.conditions]
@@ -141,7 +141,7 @@ class SlotObjects:
             return None
         message = (
             f"machine {slot.name} is frozen, because its last event is at {format_time(latest)}, which is in the "
-            "future. If the cluster's clock is right now, create the slot again with "
+            "future. If the cluster's clock is correct, create the slot again with "
             "`kubectl replace --force -f SLOT_MANIFEST`. That ends its claims, so a running machine may then power off"
         )
         return ActiveFreeze(FreezeCause.TIME_IN_FUTURE, message, until=latest - TOLERANCE)

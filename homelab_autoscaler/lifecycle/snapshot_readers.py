@@ -84,7 +84,8 @@ class SnapshotReader(Protocol):
     def read(self, namespace: str, name: str, *, include_deleted: bool = False) -> SlotSnapshot | None:
         """Return a snapshot of the slot, or None if the slot does not exist.
 
-        A slot that is being deleted counts as missing, unless `include_deleted` is set. Such a Group always does.
+        A slot that is being deleted counts as missing, unless `include_deleted` is set. A Group that is being
+        deleted always counts as missing.
         """
 
 
@@ -106,7 +107,7 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
 
 
 def claims_of(slot: Node, claims: Iterable[NodeClaim]) -> tuple[NodeClaim, ...]:
-    """Return the claims with the slot's name, except those that a deleted slot with the same name owns."""
+    """Return the given claims, except those that belong to an earlier slot with the same name."""
     return tuple(
         claim
         for claim in claims

@@ -197,8 +197,7 @@ def manager(
     """Run the operator until it receives SIGTERM. The Helm chart runs this command for you.
 
     Each setting, such as a timeout, has a flag and an environment variable, for example --job-timeout=6m or
-    HOMELAB_AUTOSCALER_JOB_TIMEOUT=6m.
-    The settings are listed in docs/reference/settings.md,
+    HOMELAB_AUTOSCALER_JOB_TIMEOUT=6m. The settings are listed in docs/reference/settings.md,
     and advanced flags in docs/reference/cli.md.
 
     Exit codes: 0 after a requested stop, 1 if the operator cannot continue, 2 if a flag or the kubeconfig is invalid.

@@ -86,7 +86,7 @@ def uninstall_check(
 
 
 def _needs_manager(obj: KubeObject) -> bool:
-    """Return whether the object is a slot or active claim, which can get a finalizer, or has one."""
+    """Return whether the object is a slot, an active claim or any object with a finalizer."""
     return isinstance(obj, Node) or (isinstance(obj, NodeClaim) and obj.active) or bool(obj.metadata.finalizers)
 
 

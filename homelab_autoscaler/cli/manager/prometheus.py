@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 URL_PATTERN: Final = r"https?://([-A-Za-z0-9_.]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?(/[-A-Za-z0-9_.~:%/]*)?"
 """A server's address, without user, password or query."""
 CREDENTIALS_DIR: Final = "/etc/prometheus-servers"
-"""Has a directory for each server, with its ca.crt, and its token or username and password."""
+"""Contains one directory per server, with the files `ca.crt` and either `token` or `username` and `password`."""
 _SERVER: Final = re.compile(f"(?P<name>[a-z0-9]([-a-z0-9]*[a-z0-9])?)=(?P<url>{URL_PATTERN})")
 
 

@@ -59,7 +59,7 @@ log = structlog.get_logger("homelab_autoscaler.manager")
 _DEFAULT_DRIVER_IMAGE = "homelab-autoscaler"
 """The image for power driver Jobs if the operator's own image is unknown."""
 JOB_PRIORITY_CLASS = "homelab-autoscaler-job"
-"""The PriorityClass of Jobs. It is installed with the operator's Deployment, so it is not used outside a pod."""
+"""The PriorityClass of Jobs. It is installed with the Deployment, so only an operator in a pod uses it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -57,7 +57,7 @@ class WebhookFlags:
 
 
 def protect_operator(policy: PodPolicy, own_account: str | None) -> PodPolicy:
-    """Return a policy that also forbids the operator's Secrets and its ServiceAccount, if it runs with one."""
+    """Return a copy of the policy that forbids Jobs to use the operator's own Secrets and ServiceAccount."""
     return replace(
         policy,
         forbidden_service_accounts=frozenset({own_account} if own_account else ()),
@@ -105,7 +105,7 @@ def add_webhook(
     Args:
         manager: The manager. Its informers must already be registered.
         flags: The listen address and the certificate options.
-        options: The restrictions that the webhook enforces, like the controllers.
+        options: The controllers' options. The webhook enforces the same restrictions.
         own_namespace: The operator's namespace, which holds the certificate's Secret.
 
     Raises:

@@ -68,7 +68,7 @@ _DEADLINE_PAUSED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
     True,
     "TimersPaused",
-    "A freeze, power cut or wait for a host has paused the claim. It gets its remaining time back afterwards.",
+    "The claim's deadline is paused by a freeze, a power cut or a wait for a host. It continues afterwards.",
 )
 _DEADLINE_SET: Final = new_condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
 _DEADLINE_NOT_NEEDED: Final = new_condition(

@@ -51,8 +51,9 @@ log = structlog.get_logger(__name__)
 def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     """Stop a deleted slot's Jobs, clean up its Node, delete its claims and remove its finalizer, in this order.
 
-    Suspended Jobs and claims outlast the Node's cleanup, because they show whether a power-off may have been sent. The
-    slot outlasts its claims, because a new slot with the same name would power the machine off for a deleted claim.
+    Suspended Jobs and claims are deleted after the Node's cleanup, because they show whether a power-off may have been
+    sent. The finalizer is removed last. Otherwise a new slot with the same name could find a deleted claim and power
+    the machine off.
     """
     # No later reconcile would find a cordon or a Job that the caches do not show yet.
     snapshot = replace(

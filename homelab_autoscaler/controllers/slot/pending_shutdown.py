@@ -134,7 +134,7 @@ def _needs_node_cleanup(snapshot: SlotSnapshot) -> bool:
 
 
 def _needs_finalizer(snapshot: SlotSnapshot, pending: PendingShutdown | None) -> bool:
-    """Return whether the machine may be on, or the Node has a taint that a deletion has to remove."""
+    """Return whether the machine may be on, or the Node has a taint to remove when the slot is deleted."""
     if snapshot.owning_claim is None and snapshot.reclaim is None and snapshot.power is PowerState.ON:
         return True
     if (has_powered_off_taint(snapshot.node) or has_on_demand_taint(snapshot.node)) and not snapshot.namespace_conflict:

@@ -71,7 +71,7 @@ def choose_machines(
     topology: Topology | None = None,
     explain: str = "",
 ) -> Choice:
-    """Place pending pods on few additional machines, and on the cheapest ones.
+    """Place pending pods on machines, preferring fewer and then cheaper additional machines.
 
     Args:
         pods: The pending pods, in any order.
@@ -145,7 +145,7 @@ def _choose(
 
 
 def _is_allowed(pod: PodSummary, machine: MachineOption) -> bool:
-    """Return whether the pod's annotations allow the machine. They may leave out the namespace of a name."""
+    """Return whether the pod's annotations allow the machine. The namespace in their values is optional."""
     return all(
         pod.metadata.annotations.get(key) in {None, name, name.rpartition("/")[2]}
         for key, name in ((names.ANNOTATION_WAKE_SLOT, machine.name), (names.ANNOTATION_WAKE_POOL, machine.pool))
@@ -153,14 +153,14 @@ def _is_allowed(pod: PodSummary, machine: MachineOption) -> bool:
 
 
 def _is_blocked(entry: PendingPod, machine: MachineOption) -> bool:
-    """Return whether the pod fits on the machine, but something outranks all wakes of it."""
+    """Return whether the pod fits on the machine, but an obstacle forbids waking the machine for any pod."""
     return machine.obstacle is not None and machine.obstacle.is_blocker and not why_unfit(entry.needs, machine.room)
 
 
 def _tied_machine(
     entry: PendingPod, machines: Sequence[MachineOption], other_nodes: Sequence[Room]
 ) -> MachineOption | None:
-    """Return the only node that the pod's selectors, volumes, devices and annotation allow, if it is a machine."""
+    """Return the machine if the pod's selectors, volumes, devices and annotation allow no other node."""
     devices = [name for name, _ in entry.needs.requests if "/" in name]
 
     def is_suitable(room: Room) -> bool:
@@ -175,7 +175,7 @@ def _tied_machine(
 
 
 def _why_no_candidate(entry: PendingPod, machine: MachineOption) -> Rejection | None:
-    """Return why the pod cannot use the machine, wherever the other pods are placed, or None."""
+    """Return why the pod cannot use the machine regardless of where other pods are placed, or None."""
     if not _is_allowed(entry.pod, machine):
         return Rejection(RejectionCause.ANNOTATION, "is excluded by the pod's annotation")
     return why_unfit(entry.needs, machine.room) or machine.obstacle or entry.excluded.get(machine.name)
@@ -195,7 +195,7 @@ def _why_not(entry: PendingPod, item: Item, machine: MachineOption, packing: Pac
 
 
 def _why_unplaced(entry: PendingPod, item: Item, allowed: Sequence[MachineOption], packing: Packing) -> str:
-    """Return the reasons of the few allowed machines that come closest to taking the pod."""
+    """Return why the pod has no machine. Only the allowed machines that come closest to fitting are listed."""
     if not allowed:
         keys, annotations = (names.ANNOTATION_WAKE_SLOT, names.ANNOTATION_WAKE_POOL), entry.pod.metadata.annotations
         requested = " and ".join(f'{key}="{abbreviate(annotations[key])}"' for key in keys if key in annotations)

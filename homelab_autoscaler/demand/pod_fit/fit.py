@@ -31,7 +31,7 @@ class Room:
         taints: The taints that keep pods away.
         free: The unrequested amount of each resource that the node has.
         host_ports: The ports in use.
-        planned: The pods that a plan has put on the node, as the union of their `PodTopology.itself`.
+        planned: The pods that a plan has put on the node, by their positions in `topology`.
         has_unreadable_pod: Whether the node has a pod whose needs are unknown.
     """
 

@@ -1,4 +1,4 @@
-"""Packs pods onto few additional machines, and onto cheap ones. See docs/design/pod-fit.md."""
+"""Packs pods onto machines, preferring fewer and then cheaper ones. See docs/design/pod-fit.md."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ class Item:
 
     Attributes:
         needs: What it needs from a machine.
-        candidates: The machines that it may use if they are not full and `topology` allows them, the largest first.
-            That order does not depend on which are requested, so the pods are packed in the same way while they boot.
+        candidates: The machines that it may use if they are not full and `topology` allows them, largest first.
+            The order ignores which machines are requested, so the packing does not change while they boot.
         topology: Its constraints with other pods.
         is_pinned: Whether it is tied to one machine.
     """
@@ -94,7 +94,7 @@ class Packer:
         self._limits = limits
 
     def pack(self) -> Packing:
-        """Place the pods on the largest machines. Then try to replace all of those, and each of them."""
+        """Place the pods on the largest machines. Then try to replace the whole set, and then each machine in it."""
         packing = self._stable_packing(set())
         if len(packing.added) > 1:
             packing = self._replace(packing, packing.added)
@@ -104,8 +104,8 @@ class Packer:
         return packing
 
     def _replace(self, packing: Packing, replaced: AbstractSet[MachineOption]) -> Packing:
-        """Return a better packing that has at most one other machine instead of `replaced`, or else `packing`."""
-        kept, bar = packing.added - replaced, self._sort_key(packing.added)
+        """Try to drop the `replaced` machines, or to use one other machine instead. Return the better packing."""
+        kept, current_key = packing.added - replaced, self._sort_key(packing.added)
         others = [
             machine
             for machine in self._machines
@@ -113,9 +113,12 @@ class Packer:
             and any(self._may_wake(machine, item, kept) for item in packing.machine_of if machine in item.candidates)
         ]
         for added in (kept, *(kept | {machine} for machine in others)):
-            if self._sort_key(added) < bar and _has_capacity([*self._requested, *added], packing.machine_of):
+            if self._sort_key(added) < current_key and _has_capacity([*self._requested, *added], packing.machine_of):
                 attempt = self._stable_packing(added)
-                if attempt.machine_of.keys() >= packing.machine_of.keys() and self._sort_key(attempt.added) < bar:
+                if (
+                    attempt.machine_of.keys() >= packing.machine_of.keys()
+                    and self._sort_key(attempt.added) < current_key
+                ):
                     return attempt
         return packing
 

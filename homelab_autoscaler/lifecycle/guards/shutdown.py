@@ -311,7 +311,7 @@ def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
 
 
 def _is_new_slot(snapshot: SlotSnapshot) -> bool:
-    """Return whether the slot was never used, unless its Node is another slot's machine."""
+    """Return whether the slot was never used and its Node does not belong to another slot's machine."""
     return snapshot.never_used and not snapshot.identity.wrong_machine_message
 
 

@@ -159,7 +159,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     the uncordon or of the claim update does not stop the remaining steps.
     """
     claim = snapshot.owning_claim
-    # This delays the retry. The next reconcile would otherwise repeat the shutdown immediately.
+    # `api_denied` delays the retry. The next reconcile would otherwise repeat the shutdown immediately.
     deps.denied_jobs[snapshot.key] = DeniedJob(
         Operation.SHUTDOWN_NODE, claim.uid if claim else "", snapshot.now, reason, snapshot.off_orders
     )

@@ -102,7 +102,7 @@ def _came_on_while_waiting(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
 
 
 def _has_replaced_claim(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine is still on for a claim that has yielded, or was replaced during its boot."""
+    """Return whether the machine is still on for a claim that yielded to a user or was superseded while booting."""
     replaced = (other for other in snapshot.claims if other.status.reason is Reason.SUPERSEDED)
     return any(
         other.committed and (source_of(other).yields_to_users or was_superseded_during_boot(other))

@@ -1,7 +1,8 @@
 """Makes a claim wait for the boot that a superseded claim began, instead of sending a second power-on command.
 
-If the machine comes up, the claim takes it like any running machine (see `already_on`). If it does not within the boot
-window, a harmless startup is repeated. Any other could toggle the power, so the claim fails and a shutdown follows.
+If the machine boots, the claim uses it like any running machine (see `already_on`). If it does not boot within the boot
+window, the startup is repeated, provided that it cannot harm a running machine. Any other startup could toggle the
+power, so the claim fails and a shutdown follows.
 """
 
 from __future__ import annotations

@@ -228,7 +228,7 @@ def _stop_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
 
 
 def _is_only_sending(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
-    """Return False if an `after` container must run, or a rollback is possible."""
+    """Return whether the Job only sends packets: its command has begun, and no `after` container follows."""
     power = snapshot.slot.spec.power
     return not (power and power.startup and power.startup.after) and deps.pods.has_command_begun(job)
 

@@ -54,7 +54,7 @@ def find_circuit_wait(
 
 
 def _is_active_startup(job: Job, now: datetime, settings: Settings) -> bool:
-    """A Job that stays suspended, for example in a frozen pool, must not block the circuit forever."""
+    """Return whether the Job counts as a boot. A Job that stays suspended for too long does not."""
     age = now - (job.metadata.creation_timestamp or now)
     is_stuck = job.suspended and age >= timedelta(seconds=settings.stuck_threshold())
     return job_type(job) == names.JOB_TYPE_STARTUP and not job.finished and not is_stuck
@@ -68,7 +68,7 @@ def _is_booting(claim: NodeClaim, slot: Node, now: datetime, settings: Settings)
 
 
 def _is_waiting(claim: NodeClaim, slot: Node) -> bool:
-    """A claim that waits for anything else, such as a host on the same circuit, must not hold up the others."""
+    """Return whether the claim waits for the circuit. A claim that waits for a host must not delay that host."""
     return claim.is_starting_up and any(entry.reason == conditions.CIRCUIT_BUSY for entry in slot.status.conditions)
 
 

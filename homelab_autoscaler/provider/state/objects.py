@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class PoolObjects:
-    """The given claims and reclaims, and all other kinds from the manager's cache. Create one for each call."""
+    """The objects for one call. The caller supplies claims and reclaims. Other kinds come from the cache."""
 
     def __init__(self, cache: Cache, claims: Sequence[NodeClaim], reclaims: Iterable[NodeReclaim]) -> None:
         self.claims = claims

@@ -353,7 +353,7 @@ class PoolState:
 
 
 def _is_instance(objects: PoolObjects, ref: NodeRef) -> bool:
-    """Return whether to find the slot by the provider ID. A kubelet can make its Node look like a fake node."""
+    """Return whether `ref` is an instance without a Node. Check the cache, because a kubelet can forge `is_fake`."""
     return ref.is_fake and objects.nodes.get(ref.name) is None
 
 

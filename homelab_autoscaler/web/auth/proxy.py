@@ -24,7 +24,7 @@ SECRET_HEADER: Final = "X-Homelab-Proxy-Secret"  # noqa: S105 - the name of a he
 STREAM_SECONDS: Final = 300.0
 """A stream ends after this time, because only the proxy can tell whether the user is still signed in."""
 _NAME_PREFIX: Final = "web:"
-"""Is put before the username and each group, so that the proxy cannot name an administrator or `system:masters`."""
+"""The prefix of the username and each group, so that the proxy cannot name an administrator or `system:masters`."""
 _MIN_SECRET_LENGTH: Final = 32
 _MAX_NAME_LENGTH: Final = 256
 _PADDING: Final = " \t"
