@@ -21,9 +21,9 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import activity, events
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.maintenance.conditions import invalid_spec_conditions

@@ -12,8 +12,8 @@ import structlog
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.claim.create import SlotUnavailableError
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.maintenance.plan import machine_to_wake, plan_wakes, wake_intent
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result

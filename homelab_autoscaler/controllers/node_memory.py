@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.demand.pod_fit.device_summaries import SliceSummary
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.memory import (
     mark_pool_member,

@@ -22,7 +22,7 @@ from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import INIT_REQUESTER, MANUAL, SOURCES, awaits_power_test
 from homelab_autoscaler.claim.takeover import Takeover
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, patch_metadata

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Group, UpsState, UpsStatus
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.group import write_group_status
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.freeze import find_active_freeze

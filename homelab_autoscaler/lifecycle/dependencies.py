@@ -44,11 +44,11 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, LastError
+    from homelab_autoscaler.lifecycle.api_errors import LastError
     from homelab_autoscaler.lifecycle.guards.base import DeniedJob
     from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Manager, Request
+    from homelab_autoscaler.runtime import Manager, Reconciler, Request
     from homelab_autoscaler.settings import Settings
 
 
@@ -113,7 +113,7 @@ class Dependencies:
         )
 
         # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
-        self.last_errors: dict[tuple[ErrorReporter, Request], LastError] = {}
+        self.last_errors: dict[tuple[Reconciler, Request], LastError] = {}
         client.on_response(observe_response)
         self.denied_jobs: dict[tuple[str, str], DeniedJob] = {}
         self.heartbeats = HeartbeatTracker(client, clock, settings.heartbeat_timeout)

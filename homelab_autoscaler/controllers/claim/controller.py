@@ -16,8 +16,8 @@ from homelab_autoscaler.controllers.claim.cleanup import (
     ttl_seconds,
 )
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.snapshot_readers import claims_of
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none
 

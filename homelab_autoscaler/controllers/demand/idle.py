@@ -16,6 +16,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand.idle import PODS_UNKNOWN, needed_by, plan_releases
 from homelab_autoscaler.demand.idle_claims import is_candidate
@@ -23,7 +24,7 @@ from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machi
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, report_on
+from homelab_autoscaler.lifecycle.api_errors import report_on
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_cancelled_if_stuck
 from homelab_autoscaler.runtime import (

@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, report_on
+from homelab_autoscaler.lifecycle.api_errors import report_on
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
 from homelab_autoscaler.slot.node_slots import node_slots
 from homelab_autoscaler.slot.rollout_record import RolloutRecord

@@ -18,6 +18,7 @@ from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, Reason,
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.claim.cleanup import complete_before_heartbeat_expires
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand import events
@@ -26,7 +27,7 @@ from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
 from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machine, named_slots
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, describe_deferred
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter, report_on
+from homelab_autoscaler.lifecycle.api_errors import report_on
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,

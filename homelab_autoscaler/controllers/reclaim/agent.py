@@ -13,9 +13,9 @@ from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, PowerState, SlotCondition
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import NOT_INSTALLED, AgentProblem, find_agent_problem, list_agent_pods
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed

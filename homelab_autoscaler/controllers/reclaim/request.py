@@ -13,9 +13,9 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.reclaim.request import clear_request, set_request_time
 from homelab_autoscaler.runtime import AlreadyExistsError, ControllerBuilder, Manager, MergePatch, Result

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, ScheduleProviderReason, TimeBasedSpotSchedule
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Request, Result, ServerClock
 from homelab_autoscaler.runtime.controller.predicate import changed

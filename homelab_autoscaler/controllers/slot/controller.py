@@ -17,6 +17,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
+from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
     activity,
@@ -31,7 +32,6 @@ from homelab_autoscaler.controllers.slot import (
     status,
 )
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle.api_errors import ErrorReporter
 from homelab_autoscaler.lifecycle.guards.base import Alternative
 from homelab_autoscaler.lifecycle.jobs.tampering import delete_tampered_jobs
 from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
