@@ -34,7 +34,7 @@ from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_req
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.intent import Intent, Release, expiry_intent
 from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
-from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
+from homelab_autoscaler.lifecycle.startup.earlier_boot import awaits_earlier_boot, earlier_boot_deadline
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
@@ -181,8 +181,11 @@ def _expire(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeCla
     """End a claim that has passed its `spec.expiresAt`: hand its machine over, or else release the claim.
 
     A claim whose startup has not begun is completed instead of deleted. Its outcome then stays visible, and a
-    schedule does not mistake it for a claim that a user deleted.
+    schedule does not mistake it for a claim that a user deleted. A claim that waits for an earlier boot ends after
+    that boot, because only then can its machine be handed over.
     """
+    if awaits_earlier_boot(snapshot, deps.settings):
+        return
     if not claim.committed and claim.phase is ClaimPhase.PENDING:
         complete_expired(deps, claim)
     elif not hand_over(deps, snapshot):

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
+from homelab_autoscaler.lifecycle.startup.earlier_boot import awaits_earlier_boot
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
@@ -35,7 +35,7 @@ def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     claim = snapshot.owning_claim
     # The claim whose startup is still needed, or "" if there is none. A released claim no longer counts.
     current_claim_uid = claim.uid if claim is not None and claim.wants_machine else ""
-    is_awaited = snapshot.now < (earlier_boot_deadline(snapshot, deps.settings) or snapshot.now)
+    is_awaited = awaits_earlier_boot(snapshot, deps.settings)
     obsolete_jobs = [
         job
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)

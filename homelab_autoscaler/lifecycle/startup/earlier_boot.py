@@ -54,3 +54,8 @@ def earlier_boot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetim
     has_job = any(job.name == earlier.status.job_name and not job.failed for job in snapshot.jobs)
     should_repeat = has_harmless_startup(snapshot.slot) and (now >= deadline or not has_job)
     return None if should_repeat or (claim.metadata.creation_timestamp or now) >= deadline else deadline
+
+
+def awaits_earlier_boot(snapshot: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether the owning claim waits for an earlier boot whose deadline has not passed."""
+    return snapshot.now < (earlier_boot_deadline(snapshot, settings) or snapshot.now)

@@ -6,6 +6,9 @@ from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook
 
 from homelab_api.core import Job
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import NodeClaim
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 pytestmark = pytest.mark.faults
@@ -111,6 +114,18 @@ def test_timeout_at_the_gate_keeps_a_pod_that_started_during_an_operator_outage(
     cluster.start()
     cluster.run(60)
     assert cluster.commands() == ["on"]
+
+
+@pytest.mark.parametrize("boot_seconds", [20, pytest.param(5000, marks=pytest.mark.slow)])
+def test_waiting_claim_that_expires_powers_the_machine_off_after_the_boot(cluster, boot_seconds):
+    claim = supersede_during_boot(cluster, boot_seconds=boot_seconds)
+    cluster.run(1)
+    expiry = MergePatch({"spec": {"expiresAt": format_time(cluster.time.now())}})
+    cluster.client.patch(NodeClaim, claim.name, claim.namespace, expiry)
+    cluster.run(10)
+    assert cluster.commands() == ["on"]
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=1200, step=5)
+    assert cluster.commands() == ["on", "off"]
 
 
 def test_deleting_the_waiting_claim_powers_the_machine_off(cluster):
