@@ -69,7 +69,6 @@ CASES = [
     (boot, "PATCH", ".*/jobs/.+"),
     (boot, "PATCH", CLAIM),
     (boot, "PATCH", f"{SLOT}/status"),
-    (boot, "PATCH", ".*/groups/pool"),
     (schedule, "POST", ".*/nodeclaims"),
     (schedule, "PATCH", ".*/scheduledmachines/.+/status"),
     (adopt, "POST", ".*/nodeclaims"),

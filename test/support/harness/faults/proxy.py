@@ -98,6 +98,7 @@ class Hold:
         self._lock = threading.Lock()
         self._released = threading.Event()
         self._reached = threading.Event()
+        self.on_reach: Callable[[], None] | None = None
 
     def should_hold(self, request: ProxyRequest, *, after_response: bool) -> bool:
         """Return whether to hold this request at this stage, and count it if so."""
@@ -116,6 +117,8 @@ class Hold:
         Raises:
             ConnectionAbortedError: The hold drops its requests instead of forwarding them.
         """
+        if self.on_reach is not None:
+            self.on_reach()
         self._reached.set()
         self._released.wait()
         if self._drops:
