@@ -27,6 +27,7 @@ from homelab_autoscaler.slot.job_identity import job_slot_name
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from homelab_api.meta import OwnerReference
     from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
     from homelab_autoscaler.runtime import Cache, Client, Clock, Lister
@@ -108,11 +109,11 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
 
 def claims_of(slot: Node, claims: Iterable[NodeClaim]) -> tuple[NodeClaim, ...]:
     """Return the given claims, except those that belong to an earlier slot with the same name."""
-    return tuple(
-        claim
-        for claim in claims
-        if all(owner.uid == slot.uid for owner in claim.metadata.owner_references if owner.kind == "Node")
-    )
+
+    def is_earlier_slot(owner: OwnerReference) -> bool:
+        return (owner.kind, owner.name) == ("Node", slot.name) and owner.uid != slot.uid
+
+    return tuple(claim for claim in claims if not any(map(is_earlier_slot, claim.metadata.owner_references)))
 
 
 def _unless_deleted(group: Group | None) -> Group | None:
