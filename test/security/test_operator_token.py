@@ -317,8 +317,7 @@ def test_token_can_only_disable_a_schedule(thief, admin, version):
     admin.create(collection, {**head, "metadata": {"name": f"token-{version}"}, "spec": spec})
     path = f"{collection}/token-{version}"
     disable, enable = (
-        [fivespot.enabled_patch(["variables"], enabled=value) for field in fivespot.EnabledField]
-        for value in (False, True)
+        [fivespot.enabled_patch([field], enabled=value) for field in fivespot.EnabledField] for value in (False, True)
     )
     assert_all(ACCEPTED, thief, "PATCH", path, disable)
     admin.patch(path, fivespot.enabled_patch(list(fivespot.EnabledField), enabled=False))

@@ -36,6 +36,43 @@ def freeze(cluster, until):
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: until})
 
 
+def test_operator_recovers_machines_that_changed_power_state_since_backup(cluster):
+    """All machines are usable again after a restore, although three of them changed their power state.
+
+    After the backup, "goes-off" is powered off, and "reboots" and "unregistered" are powered on. The restore removes
+    the Nodes of those two, and only "reboots" registers again.
+    """
+    cluster.add_machine("stays-on")
+    stays_on_claim = cluster.create_claim("stays-on")
+    cluster.add_machine("goes-off")
+    goes_off_claim = cluster.create_claim("goes-off")
+    for name in ("reboots", "unregistered"):
+        cluster.add_machine(name)
+    cluster.run(120)
+    backup = Backup(cluster)
+    cluster.delete_claim(goes_off_claim)
+    for name in ("reboots", "unregistered"):
+        cluster.create_claim(name)
+    cluster.run(300)
+    restore_after_an_hour(cluster, backup)
+    cluster.start()
+    cluster.call_in_loop(cluster.simulated_machine("reboots").reboot)
+
+    cluster.until("the claim failed", lambda: cluster.reason(goes_off_claim) == "MachineGone", step=10)
+    assert cluster.commands("goes-off") == job_commands(cluster, "reboots") == ["on", "off"]
+    assert cluster.slot("unregistered").status.phase == "off"
+    assert cluster.power("unregistered") == "up"
+
+    failing_claim = cluster.create_claim("unregistered")
+    cluster.until(
+        "off", lambda: cluster.phase(failing_claim) == "failed" and is_off_and_idle(cluster, "unregistered"), step=10
+    )
+    for name in ("goes-off", "reboots", "unregistered"):
+        cluster.claim_and_wait_until_ready(name)
+    assert cluster.phase(stays_on_claim) == "ready"
+    assert cluster.commands("stays-on") == ["on"]
+
+
 def test_machine_started_by_restored_startup_job_is_powered_off(cluster):
     cluster.add_machine()
     backup = backup_at_unsuspend(cluster, cluster.create_claim)
