@@ -88,13 +88,14 @@ def job_environment(driver, settings, action):
     return {ENV_REQUEST: power_request.to_json(), ENV_UNSUSPEND_TOKEN: "lease/1/claim", ENV_MESSAGE_PATH: "/dev/null"}
 
 
-def start_manager(program, world):
+def start_manager(program, world, *flags):
     kubeconfig = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout
     command = [
         *("homelab-autoscaler", "manager", "--namespace=homelab-pools", "--metrics-address=", "--health-address="),
         f"--kubeconfig={program.write_file('kubeconfig', kubeconfig)}",
         f"--webhook-address=127.0.0.1:{world.webhook_port}",
         f"--grpc-address=127.0.0.1:{world.grpc_port}",
+        *flags,
     ]
     return program.process(command, {"POD_NAME": MANAGER_POD, "POD_NAMESPACE": OPERATOR_NAMESPACE})
 
