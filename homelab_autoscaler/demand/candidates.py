@@ -35,8 +35,6 @@ from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.ignored_pods import is_ignored
-from homelab_autoscaler.slot.keep_off import unreadable_keep_off
-from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
@@ -64,7 +62,9 @@ _OBSTACLE_TEXTS: Final = {
     ObstacleKind.NEWER_SCHEMA: _MISCONFIGURED,
 }
 """Replaces the messages that name other objects."""
-_BLOCKERS: Final = frozenset({ObstacleKind.RECLAIMED, ObstacleKind.KEPT_OFF, ObstacleKind.POWER_CUT})
+_BLOCKERS: Final = frozenset(
+    {ObstacleKind.RECLAIMED, ObstacleKind.KEPT_OFF, ObstacleKind.POWER_CUT, ObstacleKind.TIME_IN_FUTURE}
+)
 _POWER_ON_OBSTACLES: Final = frozenset({ObstacleKind.EXHAUSTED, ObstacleKind.KUBELET_ALIVE})
 """These only prevent a power-on, which a running machine does not need."""
 _FAILED_BOOT_COST: Final = Decimal(10**9)
@@ -147,13 +147,9 @@ class Candidates:
     def why_no_room(self, entry: Candidate, claim: NodeClaim) -> Rejection | None:
         """Return why pending pods should not wait for a machine that is already requested, or None."""
         group, node = entry.group, self._view.node_of(entry.slot)
-        if not claim.committed and observed_power(node) is not PowerState.ON:
-            if cut := find_power_cut(group):
-                return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {cut.message}")
-            if problem := unreadable_keep_off(entry.slot):
-                return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {problem}")
-            if reason := self._why_frozen(group):
-                return reason
+        needs_startup = not claim.committed and observed_power(node) is not PowerState.ON
+        if needs_startup and (blocker := self._find_blocker(self._view.availability(entry.slot), group)):
+            return blocker
         if claim.phase is not ClaimPhase.READY:
             return self._why_not_ready_soon(entry, claim, node)
         if observed_power(node) is not PowerState.ON:
@@ -234,9 +230,6 @@ class Candidates:
         closed = self._schedules.find_closed(self._view.schedules_of(inputs.slot), self._now)
         if closed is not None and closed.kill_switch:
             return Rejection(RejectionCause.BLOCKED, "is blocked by its kill switch")
-        return self._why_frozen(group)
-
-    def _why_frozen(self, group: Group) -> Rejection | None:
         freeze = find_active_freeze(group, self._now)
         self.recheck(freeze.until if freeze else None)
         return Rejection(RejectionCause.FROZEN, "is in a frozen pool") if freeze else None

@@ -19,7 +19,6 @@ from homelab_autoscaler.lifecycle.intent import Intent, Release
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
 from homelab_autoscaler.slot.depends_on import describe_cycle, reported_host_problem
-from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.power_test import is_under_test
 
@@ -68,7 +67,7 @@ def _host_problems(host: SlotSnapshot, inputs: IntentInput) -> Iterator[str]:
         entry.message for entry in find_obstacles(state, host.now, inputs.settings) if entry.kind not in ignored
     )
     yield from (entry.message for entry in slot.status.conditions if entry.type in _CONFIG_ERRORS)
-    if pause := find_active_freeze(host.group, host.now) or host.power_cut:
+    if pause := host.freeze or host.power_cut:
         yield pause.message
     if objection := inputs.operator.schedule_objection(host, claim if is_claimed else None):
         yield objection
@@ -151,7 +150,7 @@ def _requests_host(dependent: SlotSnapshot, inputs: IntentInput) -> bool:
     return may_power_on(claim) and not (
         dependent.power_cut
         or unreadable_keep_off(dependent.slot)
-        or find_active_freeze(dependent.group, dependent.now)
+        or dependent.freeze
         or any(entry.type in _CONFIG_ERRORS for entry in dependent.slot.status.conditions)
         or find_host_problem(dependent, inputs, except_host=inputs.snapshot.slot.name)
     )

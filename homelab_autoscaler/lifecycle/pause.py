@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_past_deadline
+from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import unreadable_keep_off
@@ -191,11 +192,13 @@ def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the operator may have powered the machine on, for this claim or an earlier one.
 
     The pending shutdown that the claim records for itself when it is committed does not count, and neither does one
-    that it received in a handover.
+    that it received in the handover of a machine that had finished booting.
     """
     if claim.status.power_requested_at is not None:
         return True
-    if claim.is_successor or (snapshot.power_on_record is not None and snapshot.power_on_record.is_manual):
+    has_earlier_boot = any(other.committed and was_superseded_during_boot(other) for other in snapshot.claims)
+    was_handed_running = claim.is_successor and not has_earlier_boot
+    if was_handed_running or (snapshot.power_on_record is not None and snapshot.power_on_record.is_manual):
         return False
     if claim.status.inherited_pending_shutdown:
         return True

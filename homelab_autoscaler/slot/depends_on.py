@@ -29,6 +29,8 @@ class HostRecord(RecordWithDefaults):
 
     dependents: tuple[Text, ...] = ()
     """The slots that list this slot in `spec.dependsOn`, or did until their deletion."""
+    running: tuple[Text, ...] = ()
+    """Those whose machines may be on, or may have been on when their slots were deleted."""
 
 
 def hosts_of_slot(slot: Node) -> Iterable[str]:

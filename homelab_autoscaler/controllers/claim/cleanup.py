@@ -36,6 +36,7 @@ from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet, stand
 from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import can_finalize_claim
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
@@ -233,8 +234,11 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
 def _hand_over(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, owning_claim: NodeClaim
 ) -> datetime | None:
-    """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer."""
-    if not owning_claim.committed:
+    """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer.
+
+    An unfinished boot keeps its claim, which shows that the boot can still time out.
+    """
+    if not owning_claim.committed or (owning_claim.is_starting_up and was_superseded_during_boot(claim)):
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     was_reclaimed = claim.status.reason is Reason.EMERGENCY_RECLAIM  # That leaves no pending shutdown.
     if (

@@ -38,7 +38,11 @@ from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
-from homelab_autoscaler.lifecycle.shutdown.rollback import abort_without_group, pause_drain
+from homelab_autoscaler.lifecycle.shutdown.rollback import (
+    abort_without_group,
+    end_grace_period_without_group,
+    pause_drain,
+)
 from homelab_autoscaler.lifecycle.startup.cancel import cancel_obsolete_startup
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 
@@ -120,7 +124,7 @@ STAGES: Final = (
     Stage(steps=(power_on.taint_sleeping_node, power_on.reclaim_resumed_machine), on_stop=END, on_denial=LAST_STAGE),
     Stage(
         when=lambda snapshot, _: snapshot.group is None and not snapshot.is_reclaimed,
-        steps=(resolve_stopped_job, abort_without_group),
+        steps=(resolve_stopped_job, abort_without_group, end_grace_period_without_group),
         on_stop=END,
         on_denial=ContinueAt.NEXT_STAGE,
     ),

@@ -19,13 +19,19 @@ if TYPE_CHECKING:
 
 def record_dependents(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Update the slot's `HostRecord`. Return whether the slot was patched."""
-    slot, dependents = snapshot.slot, set(snapshot.dependent_names)
-    for name in HostRecord.read(slot).dependents:
+    slot, dependents, recorded = snapshot.slot, set(snapshot.dependent_names), HostRecord.read(snapshot.slot)
+    for name in recorded.dependents:
         other = deps.cached.slots.get(name, slot.namespace)
         is_off = snapshot.shutdown_succeeded_since_boot and not snapshot.may_be_running
         if other.spec.unsupported_reason if other else not is_off:
             dependents.add(name)
-    changes = HostRecord.changes(slot, HostRecord(tuple(sorted(dependents))) if dependents else None)
+
+    def may_be_running(name: str) -> bool:
+        dependent = snapshot.related(name)
+        return dependent.may_be_running if dependent and not dependent.awaits_probe else name in recorded.running
+
+    names = tuple(sorted(dependents))
+    changes = HostRecord.changes(slot, HostRecord(names, tuple(filter(may_be_running, names))) if names else None)
     if changes:
         patch_metadata(deps.client, slot, {"annotations": changes})
     return bool(changes)

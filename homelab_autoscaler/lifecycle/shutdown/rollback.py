@@ -17,7 +17,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, DeniedJob, Effect
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockKind
-from homelab_autoscaler.lifecycle.node.patches import undrain_patch
+from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon, undrain_patch
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.phase import Operation
@@ -98,6 +98,13 @@ def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
         return False
     abort(deps, snapshot, "the slot has no Group")
     return True
+
+
+def end_grace_period_without_group(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+    """Remove the cordon of a schedule's grace period from a slot whose Group is gone. No shutdown will follow."""
+    is_shutting_down = snapshot.shutdown_record.in_progress or snapshot.takeover.maybe_sent_at
+    if has_grace_cordon(snapshot.node) and not is_shutting_down:
+        deps.node_writer.uncordon(snapshot.node_name)
 
 
 def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:

@@ -53,7 +53,11 @@ def test_node_is_cordoned_at_once_and_powered_off_when_its_last_pod_is_gone(clus
     cluster.until("off", lambda: "off" in job_commands(cluster), within=30)
 
 
-@pytest.mark.parametrize("change", [reopen_window, protect])
+def delete_group(cluster):
+    cluster.client.delete(Group, "pool", NAMESPACE)
+
+
+@pytest.mark.parametrize("change", [reopen_window, protect, delete_group])
 def test_cordon_is_removed_if_the_machine_stays_after_all(cluster, change):
     close_window(cluster)
     assert cluster.node().spec.unschedulable
@@ -61,6 +65,16 @@ def test_cordon_is_removed_if_the_machine_stays_after_all(cluster, change):
     cluster.run(5)
     assert not cluster.node().spec.unschedulable
     assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
+
+
+def test_cordon_stays_if_the_group_is_deleted_after_the_power_off_command(cluster):
+    cluster.set_behaviour("m", stop_seconds=60)
+    close_window(cluster)
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    cluster.until("off", lambda: "off" in job_commands(cluster), within=30)
+    delete_group(cluster)
+    cluster.run(30)
+    assert cluster.node().spec.unschedulable
 
 
 def test_cordon_of_a_user_outlasts_the_grace_period(cluster):

@@ -240,6 +240,36 @@ def test_deleting_slots_leaves_guest_and_host_on(cluster, kind, deleted):
 
 @pytest.mark.slow
 @BOTH_KINDS
+@pytest.mark.parametrize("end", ["force", "power cut", "the slot returns"])
+def test_idle_host_stays_on_for_a_running_dependent_whose_slot_was_deleted(cluster, kind, end):
+    add_host(cluster, kind)
+    add_guest(cluster)
+    start_guest(cluster)
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.run(900)
+    assert (cluster.commands("host"), reason(cluster, "host")) == (["on"], "DependentRunning")
+    if end == "the slot returns":
+        cluster.client.create_json(Node, cluster.slot_body("m", dependsOn=["host"]), NAMESPACE)
+        wait_until_off(cluster)
+    else:
+        override(cluster, end)
+        cluster.until("the host is off", lambda: cluster.power("host") == "off", step=5)
+
+
+@pytest.mark.slow
+def test_host_powers_off_if_its_dependent_was_off_when_that_slot_was_deleted(cluster):
+    add_host(cluster)
+    add_guest(cluster)
+    claim = cluster.create_claim("host", call=Call.MANUAL)
+    cluster.delete_claim(start_guest(cluster))
+    cluster.run(300)
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.delete_claim(claim)
+    wait_until_off(cluster)
+
+
+@pytest.mark.slow
+@BOTH_KINDS
 def test_power_cut_stops_host_last_and_starts_it_first(cluster, kind):
     for pool in ("pool", "hosts"):
         cluster.apply_group(pool, ups=UPS_SPEC)

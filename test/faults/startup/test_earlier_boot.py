@@ -2,16 +2,21 @@
 
 import pytest
 from virtual.drivers import redfish_slot_spec
+from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook
 
 from homelab_api.core import Job
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import NodeClaim
+from homelab_api.v2alpha1 import Call, NodeClaim
+from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 pytestmark = pytest.mark.faults
+
+NO_NETWORK = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
 
 
 def supersede_during_boot(cluster, script=None, **machine):
@@ -66,7 +71,7 @@ def test_harmless_startup_is_repeated_when_its_job_has_failed_or_expired(cluster
 
 @pytest.mark.slow
 def test_script_is_not_repeated_if_the_node_loses_its_heartbeat_at_the_gate(cluster):
-    claim = supersede_during_boot(cluster, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
+    claim = supersede_during_boot(cluster, taints=(NO_NETWORK,))
     cluster.until("committed", lambda: cluster.refetch(claim).committed)
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(90)
@@ -74,6 +79,22 @@ def test_script_is_not_repeated_if_the_node_loses_its_heartbeat_at_the_gate(clus
     cluster.set_taints()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=90)
     assert cluster.commands() == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("again", [False, True])
+def test_boot_that_is_handed_over_times_out_if_its_node_stays_unusable(cluster, again):
+    cluster.apply_group(wakeOnDemand={})
+    cluster.add_machine(slot={"nodeCapacity": CAPACITY}, boot_seconds=20, taints=(NO_NETWORK,))
+    cluster.create_claim(call=Call.MANUAL)
+    create_pending_pod(cluster.client, "app")
+    cluster.run(5)
+    claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
+    cluster.run(60)
+    assert [claim.is_successor for claim in cluster.claims() if claim.active] == [True]
+    if again:
+        claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    cluster.until("the boot has failed", lambda: cluster.commands() == ["on", "off"], within=1200, step=10)
 
 
 def test_newer_claim_does_not_wait_for_a_job_that_was_never_unsuspended(cluster):
@@ -110,7 +131,7 @@ def test_timeout_at_the_gate_keeps_a_pod_that_started_during_an_operator_outage(
     cluster.kill_operator()
     cluster.create_pod("app")
     cluster.run(300)
-    cluster.set_taints({"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"})
+    cluster.set_taints(NO_NETWORK)
     cluster.start()
     cluster.run(60)
     assert cluster.commands() == ["on"]
