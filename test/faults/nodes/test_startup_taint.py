@@ -15,6 +15,7 @@ from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions
 from kube_sandbox.cluster.timings import Timings
@@ -171,6 +172,14 @@ def test_taint_is_removed_while_power_actions_are_blocked(cluster, command, node
     wake(cluster)
     run_cli(cluster, command)
     assert (node_of_pod_after(cluster, 4), has_taint(cluster)) == (node, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("kind", "name"), [(Node, "m"), (Group, "pool")])
+def test_taint_is_removed_if_the_slot_or_group_is_deleted(cluster, kind, name):
+    wake(cluster)
+    cluster.client.delete(kind, name, "lab")
+    assert (node_of_pod_after(cluster, 5), has_taint(cluster)) == ("node-m", False)
 
 
 @pytest.mark.slow

@@ -141,6 +141,19 @@ def test_node_of_deleted_slot_stays_cordoned_only_if_a_power_off_may_have_been_s
     assert cluster.node().spec.unschedulable == ("NodeLeftCordoned" in cluster.reasons()) == is_cordoned
 
 
+def test_suspended_machine_of_a_deleted_slot_accepts_pods_when_a_user_wakes_it(cluster):
+    cluster.apply_group(nodeObjects="Keep", wakeOnDemand={})
+    cluster.add_machine(boot_seconds=3, suspends=True)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.run(200)
+    assert cluster.node().spec.unschedulable
+    delete_slot(cluster)
+    cluster.run(5)
+    cluster.press_power_button()
+    cluster.run(30)
+    assert (cluster.node().spec.taints, cluster.node().condition("Suspended").status) == ([], "False")
+
+
 @pytest.mark.parametrize("name", ["m", "renamed"])
 def test_slot_that_is_created_again_adopts_its_machine(cluster, name):
     """A claim from kubectl has no owner reference, so the garbage collector does not delete it."""

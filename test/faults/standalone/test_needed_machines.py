@@ -513,3 +513,16 @@ def test_keep_for_still_holds_after_a_pod_has_replaced_the_claim(cluster):
     cluster.run(1600)
     assert "off" not in cluster.commands()
     wait_for(cluster, "Off")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seconds_without_slot", [1, 900])
+def test_mounted_machine_stays_on_while_its_slot_is_deleted_and_created_again(cluster, seconds_without_slot):
+    wake(cluster)
+    slot = cluster.slot().to_json()
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.run(seconds_without_slot)
+    metadata = {"name": "m", "labels": slot["metadata"]["labels"]}
+    cluster.client.create_json(Node, {"metadata": metadata, "spec": slot["spec"]}, NAMESPACE)
+    cluster.run(900)
+    assert (cluster.commands(), cluster.slot().status.display_status) == (["on"], "Ready")
