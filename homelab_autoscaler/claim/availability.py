@@ -120,7 +120,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.KEPT_OFF, problem)
     yield from _power_cut_obstacles(inputs)
     if freeze := find_clock_freeze(slot, inputs.claims, inputs.jobs, now):
-        yield Obstacle(ObstacleKind.TIME_IN_FUTURE, "its last event is in the future", freeze.until)
+        yield Obstacle(ObstacleKind.TIME_IN_FUTURE, "it has a timestamp in the future", freeze.until)
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
     )

@@ -18,7 +18,7 @@ from homelab_autoscaler.claim.takeover import Cause
 from homelab_autoscaler.lifecycle.intent import Intent, Release
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
-from homelab_autoscaler.slot.depends_on import describe_cycle, reported_host_problem
+from homelab_autoscaler.slot.depends_on import HostRecord, describe_cycle, reported_host_problem
 from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.power_test import is_under_test
 
@@ -101,11 +101,20 @@ def find_running_dependent(host: SlotSnapshot, settings: Settings) -> str:
     for dependent in host.dependents:
         if is_shedding and dependent.is_shed and not waits_in_power_cut(host, dependent, settings):
             continue
-        is_booting = any(claim.is_starting_up and claim.status.power_requested_at for claim in dependent.claims)
-        is_changing = is_booting or dependent.unfinished_jobs() or dependent.may_be_stopping
-        if dependent.is_running or dependent.awaits_probe or is_changing:
+        if dependent.awaits_probe or uses_host(dependent):
             return dependent.slot.name
     return ""
+
+
+def uses_host(dependent: SlotSnapshot) -> bool:
+    """Return whether the dependent is on, starting or stopping."""
+    is_booting = any(claim.is_starting_up and claim.status.power_requested_at for claim in dependent.claims)
+    return dependent.is_running or is_booting or bool(dependent.unfinished_jobs()) or dependent.may_be_stopping
+
+
+def find_deleted_dependent(host: SlotSnapshot) -> str:
+    """Return the name of a dependent that used the host when its slot was deleted, or ""."""
+    return next((name for name in HostRecord.read(host.slot).running if host.related(name) is None), "")
 
 
 def waits_in_power_cut(server: SlotSnapshot, client: SlotSnapshot, settings: Settings) -> bool:

@@ -191,14 +191,14 @@ def _starting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
 def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the operator may have powered the machine on, for this claim or an earlier one.
 
-    The pending shutdown that the claim records for itself when it is committed does not count, and neither does one
-    that it received in the handover of a machine that had finished booting.
+    The pending shutdown that the claim records for itself when it is committed does not count. Neither does one
+    that it inherited with a fully booted machine.
     """
     if claim.status.power_requested_at is not None:
         return True
-    has_earlier_boot = any(other.committed and was_superseded_during_boot(other) for other in snapshot.claims)
-    was_handed_running = claim.is_successor and not has_earlier_boot
-    if was_handed_running or (snapshot.power_on_record is not None and snapshot.power_on_record.is_manual):
+    has_unfinished_boot = any(other.committed and was_superseded_during_boot(other) for other in snapshot.claims)
+    took_over_booted_machine = claim.is_successor and not has_unfinished_boot
+    if took_over_booted_machine or (snapshot.power_on_record is not None and snapshot.power_on_record.is_manual):
         return False
     if claim.status.inherited_pending_shutdown:
         return True

@@ -30,7 +30,7 @@ class HostRecord(RecordWithDefaults):
     dependents: tuple[Text, ...] = ()
     """The slots that list this slot in `spec.dependsOn`, or did until their deletion."""
     running: tuple[Text, ...] = ()
-    """Those whose machines may be on, or may have been on when their slots were deleted."""
+    """The dependents that are on, starting or stopping. A deleted slot keeps its last known state."""
 
 
 def hosts_of_slot(slot: Node) -> Iterable[str]:

@@ -236,7 +236,8 @@ def _hand_over(
 ) -> datetime | None:
     """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer.
 
-    An unfinished boot keeps its claim, which shows that the boot can still time out.
+    A claim that was superseded during its boot keeps its finalizer while the new claim is starting. Without that
+    claim, `lifecycle/pause.py` would assume that the machine was already running, and apply no timeout.
     """
     if not owning_claim.committed or (owning_claim.is_starting_up and was_superseded_during_boot(claim)):
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
-from homelab_autoscaler.lifecycle.hosts import find_host_problem
+from homelab_autoscaler.lifecycle.hosts import find_host_problem, uses_host
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE, HostRecord
@@ -19,19 +19,22 @@ if TYPE_CHECKING:
 
 def record_dependents(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Update the slot's `HostRecord`. Return whether the slot was patched."""
-    slot, dependents, recorded = snapshot.slot, set(snapshot.dependent_names), HostRecord.read(snapshot.slot)
+    slot, dependents = snapshot.slot, set(snapshot.dependent_names)
+    recorded = HostRecord.read(slot)
     for name in recorded.dependents:
         other = deps.cached.slots.get(name, slot.namespace)
         is_off = snapshot.shutdown_succeeded_since_boot and not snapshot.may_be_running
         if other.spec.unsupported_reason if other else not is_off:
             dependents.add(name)
 
-    def may_be_running(name: str) -> bool:
+    def counts_as_running(name: str) -> bool:
         dependent = snapshot.related(name)
-        return dependent.may_be_running if dependent and not dependent.awaits_probe else name in recorded.running
+        if dependent is None or dependent.awaits_probe:
+            return name in recorded.running
+        return uses_host(dependent)
 
     names = tuple(sorted(dependents))
-    changes = HostRecord.changes(slot, HostRecord(names, tuple(filter(may_be_running, names))) if names else None)
+    changes = HostRecord.changes(slot, HostRecord(names, tuple(filter(counts_as_running, names))) if names else None)
     if changes:
         patch_metadata(deps.client, slot, {"annotations": changes})
     return bool(changes)

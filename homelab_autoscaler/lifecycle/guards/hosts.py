@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.hosts import find_host_problem, find_running_dependent
+from homelab_autoscaler.lifecycle.hosts import find_deleted_dependent, find_host_problem, find_running_dependent
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE, HostRecord
 
@@ -19,13 +19,15 @@ def host_not_ready(inputs: GuardInput) -> Blocked | None:
 
 
 def dependent_running(inputs: GuardInput) -> Blocked | None:
-    """A host stays on while a machine that depends on it is on, starting or stopping, even without its slot."""
+    """A host stays on while a dependent is on, starting or stopping, even if that machine's slot was deleted."""
     host = inputs.snapshot
-    deleted = (name for name in HostRecord.read(host.slot).running if host.related(name) is None)
     if name := find_running_dependent(host, inputs.settings):
         fix = f"To power it off, run `homelab-autoscaler keep-off {name}`"
-    elif not host.is_shutdown_urgent and (name := next(deleted, "")):
-        fix = f"Its slot was deleted. Create it again, or run `homelab-autoscaler unclaim {host.slot.name} --force`"
+    elif not host.is_shutdown_urgent and (name := find_deleted_dependent(host)):
+        fix = (
+            f"Slot {name} was deleted. Create that slot again, or end the dependency with `kubectl annotate node.infra "
+            f"{host.slot.name} -n {host.slot.namespace} {HostRecord.annotation}-`"
+        )
     else:
         return None
     message = f"machine {name} depends on this machine and may still be on. {fix}"

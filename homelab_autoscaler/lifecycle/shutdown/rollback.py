@@ -101,9 +101,10 @@ def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
 
 
 def end_grace_period_without_group(deps: Dependencies, snapshot: SlotSnapshot) -> None:
-    """Remove the cordon of a schedule's grace period from a slot whose Group is gone. No shutdown will follow."""
+    """Uncordon the Node if its Group disappears during a schedule's grace period. No shutdown will follow."""
     is_shutting_down = snapshot.shutdown_record.in_progress or snapshot.takeover.maybe_sent_at
-    if has_grace_cordon(snapshot.node) and not is_shutting_down:
+    is_own_node = any(claim.committed for claim in snapshot.claims)  # Another slot may name the same Node.
+    if is_own_node and has_grace_cordon(snapshot.node) and not is_shutting_down:
         deps.node_writer.uncordon(snapshot.node_name)
 
 

@@ -9,7 +9,7 @@ from virtual.queries import job_commands
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 
@@ -75,6 +75,14 @@ def test_cordon_stays_if_the_group_is_deleted_after_the_power_off_command(cluste
     delete_group(cluster)
     cluster.run(30)
     assert cluster.node().spec.unschedulable
+
+
+def test_second_slot_for_the_node_does_not_remove_the_cordon(cluster):
+    close_window(cluster)
+    cluster.client.create_json(Node, cluster.slot_body("copy", "missing", kubernetesNodeName="node-m"), NAMESPACE)
+    version = cluster.plane.server.store.revision
+    cluster.run(30)
+    assert [write for write in cluster.writes(version) if write.name == "node-m" and "manager" in write.user] == []
 
 
 def test_cordon_of_a_user_outlasts_the_grace_period(cluster):

@@ -16,6 +16,7 @@ from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.claims import release
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
 
@@ -240,7 +241,7 @@ def test_deleting_slots_leaves_guest_and_host_on(cluster, kind, deleted):
 
 @pytest.mark.slow
 @BOTH_KINDS
-@pytest.mark.parametrize("end", ["force", "power cut", "the slot returns"])
+@pytest.mark.parametrize("end", ["force", "power cut", "the slot returns", "the record is removed"])
 def test_idle_host_stays_on_for_a_running_dependent_whose_slot_was_deleted(cluster, kind, end):
     add_host(cluster, kind)
     add_guest(cluster)
@@ -251,9 +252,26 @@ def test_idle_host_stays_on_for_a_running_dependent_whose_slot_was_deleted(clust
     if end == "the slot returns":
         cluster.client.create_json(Node, cluster.slot_body("m", dependsOn=["host"]), NAMESPACE)
         wait_until_off(cluster)
+    elif end == "the record is removed":
+        cluster.annotate(cluster.slot("host"), {HostRecord.annotation: None})
     else:
         override(cluster, end)
-        cluster.until("the host is off", lambda: cluster.power("host") == "off", step=5)
+    cluster.until("the host is off", lambda: cluster.power("host") == "off", step=5)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("booting", "commands"), [("host", ["on", "off"]), ("m", ["on"])])
+def test_deleted_dependent_keeps_its_host_on_only_if_its_boot_has_begun(cluster, booting, commands):
+    cluster.apply_group(nodeObjects="Keep")
+    add_host(cluster)
+    add_guest(cluster)
+    cluster.delete_claim(start_guest(cluster))
+    wait_until_off(cluster)
+    cluster.create_claim(call=Call.MANUAL)
+    wait(cluster, lambda: cluster.commands(booting)[-1] == "on")
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.run(1500)
+    assert cluster.commands("host")[2:] == commands
 
 
 @pytest.mark.slow
