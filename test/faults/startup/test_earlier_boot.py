@@ -86,7 +86,7 @@ def test_script_is_not_repeated_if_the_node_loses_its_heartbeat_at_the_gate(clus
 def test_boot_that_is_handed_over_times_out_if_its_node_stays_unusable(cluster, again):
     cluster.apply_group(wakeOnDemand={})
     cluster.add_machine(slot={"nodeCapacity": CAPACITY}, boot_seconds=20, taints=(NO_NETWORK,))
-    cluster.create_claim(call=Call.MANUAL)
+    first = cluster.create_claim(call=Call.MANUAL)
     create_pending_pod(cluster.client, "app")
     cluster.run(5)
     claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
@@ -95,6 +95,7 @@ def test_boot_that_is_handed_over_times_out_if_its_node_stays_unusable(cluster, 
     if again:
         claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.until("the boot has failed", lambda: cluster.commands() == ["on", "off"], within=1200, step=10)
+    cluster.until("the first claim is gone", lambda: cluster.phase(first) == "gone", within=300, step=5)
 
 
 def test_newer_claim_does_not_wait_for_a_job_that_was_never_unsuspended(cluster):

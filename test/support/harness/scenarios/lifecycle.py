@@ -148,11 +148,11 @@ def supersede(pool: PoolClient, machine: str) -> None:
     pool.until(
         "the second claim has the finalizer", lambda: any(c.name == "by-hand" and c.committed for c in pool.claims())
     )
+    pool.untaint(f"node-{machine}", READINESS_TAINT["key"])
+    pool.until("ready", lambda: pool.phase(second) == "ready")
     pool.until(
         "the first claim has no finalizer", lambda: not any(c.name == first.name and c.committed for c in pool.claims())
     )
-    pool.untaint(f"node-{machine}", READINESS_TAINT["key"])
-    pool.until("ready", lambda: pool.phase(second) == "ready")
 
 
 def manual_request_renewed(pool: PoolClient, machine: str) -> None:
