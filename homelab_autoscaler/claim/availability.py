@@ -14,7 +14,7 @@ from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.phase.observation import Observation, observe
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.depends_on import reported_host_problem
-from homelab_autoscaler.slot.freeze import find_clock_freeze
+from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut, unclaimed_since_resume
@@ -119,8 +119,8 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     elif (problem := unreadable_keep_off(slot)) and inputs.observation.power is PowerState.OFF:
         yield Obstacle(ObstacleKind.KEPT_OFF, problem)
     yield from _power_cut_obstacles(inputs)
-    if freeze := find_clock_freeze(slot, inputs.claims, inputs.jobs, now):
-        yield Obstacle(ObstacleKind.TIME_IN_FUTURE, "it has a timestamp in the future", freeze.until)
+    if any(entry.reason == FreezeCause.TIME_IN_FUTURE for entry in slot.status.conditions):
+        yield Obstacle(ObstacleKind.TIME_IN_FUTURE, "it has a timestamp in the future")
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
     )

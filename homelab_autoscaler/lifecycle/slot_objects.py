@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, PowerState, Reason, UpsState
 from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.claim.transitions import end_reason
@@ -17,7 +18,8 @@ from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observatio
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.depends_on import HostRecord
-from homelab_autoscaler.slot.freeze import GROUP_MISSING, ActiveFreeze, find_active_freeze, find_clock_freeze
+from homelab_autoscaler.slot.freeze import GROUP_MISSING, ActiveFreeze, FreezeCause, find_active_freeze
+from homelab_autoscaler.slot.future_times import TOLERANCE, is_far_ahead
 from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
 from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
@@ -129,8 +131,20 @@ class SlotObjects:
 
     @cached_property
     def clock_freeze(self) -> ActiveFreeze | None:
-        """See `find_clock_freeze`."""
-        return find_clock_freeze(self.slot, self.claims, self.jobs, self.now)
+        """The freeze that applies while the machine's last event is in the future, for example after a clock reset."""
+        slot, last, record = self.slot, self.slot.status.last_claim, self.power_on_record
+        times = [obj.metadata.creation_timestamp for obj in (*self.claims, *self.jobs)]
+        times += [entry.last_transition_time for claim in self.claims for entry in claim.status.conditions]
+        times += [last.finished_at if last else None, record.since if record else None]
+        latest = max(filter(None, times), default=self.now)
+        if not is_far_ahead(latest, self.now):
+            return None
+        message = (
+            f"machine {slot.name} is frozen, because its last event is at {format_time(latest)}, which is in the "
+            "future. If the cluster's clock is correct, create the slot again with "
+            "`kubectl replace --force -f SLOT_MANIFEST`. That ends its claims, so a running machine may then power off"
+        )
+        return ActiveFreeze(FreezeCause.TIME_IN_FUTURE, message, until=latest - TOLERANCE)
 
     @cached_property
     def keep_off(self) -> KeepOff | None:

@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
@@ -20,15 +20,7 @@ from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.future_times import TOLERANCE, is_far_ahead
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.record import Record, Time
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from homelab_api.core import Job
-    from homelab_api.v2alpha1 import Node, NodeClaim
 
 MAX_FREEZE_DURATION: Final = timedelta(days=7)
 """The longest freeze that a user can request."""
@@ -124,22 +116,3 @@ def find_active_freeze(group: Group | None, now: datetime) -> ActiveFreeze | Non
     message = f"pool {group.name} is frozen until {format_time(annotation.until)}{reason_suffix}"
     fix = f"{UNFREEZE_HINT} `homelab-autoscaler unfreeze {group.name}`"
     return ActiveFreeze(FreezeCause.FROZEN, message, annotation.until, annotation.since, fix)
-
-
-def find_clock_freeze(
-    slot: Node, claims: Sequence[NodeClaim], jobs: Sequence[Job], now: datetime
-) -> ActiveFreeze | None:
-    """Return the freeze of a machine whose last event is in the future, for example after a clock reset, or None."""
-    last, record = slot.status.last_claim, PowerOnRecord.read(slot)
-    times = [obj.metadata.creation_timestamp for obj in (*claims, *jobs)]
-    times += [entry.last_transition_time for claim in claims for entry in claim.status.conditions]
-    times += [last.finished_at if last else None, record.since if record else None]
-    latest = max(filter(None, times), default=now)
-    if not is_far_ahead(latest, now):
-        return None
-    message = (
-        f"machine {slot.name} is frozen, because its last event is at {format_time(latest)}, which is in the "
-        "future. If the cluster's clock is correct, create the slot again with "
-        "`kubectl replace --force -f SLOT_MANIFEST`. That ends its claims, so a running machine may then power off"
-    )
-    return ActiveFreeze(FreezeCause.TIME_IN_FUTURE, message, until=latest - TOLERANCE)

@@ -236,10 +236,11 @@ def _hand_over(
 ) -> datetime | None:
     """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer.
 
-    A claim that was superseded during its boot keeps its finalizer while the new claim is starting. Without that
-    claim, `lifecycle/pause.py` would assume that the machine was already running, and apply no timeout.
+    A claim that was superseded during its boot keeps its finalizer while the new claim relies on that boot. Otherwise
+    `lifecycle/pause.py` would assume that the machine was already running, and apply no timeout.
     """
-    if not owning_claim.committed or (owning_claim.is_starting_up and was_superseded_during_boot(claim)):
+    relies_on_boot = owning_claim.phase is ClaimPhase.PENDING and was_superseded_during_boot(claim)
+    if not owning_claim.committed or relies_on_boot:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     was_reclaimed = claim.status.reason is Reason.EMERGENCY_RECLAIM  # That leaves no pending shutdown.
     if (
