@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum, auto
+from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
@@ -74,7 +75,7 @@ class Obstacle:
     until: datetime | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class AvailabilityInput:
     """The objects that determine whether a slot can be claimed.
 
@@ -98,7 +99,7 @@ class AvailabilityInput:
     group: Group | None = None
     lost_device: DeviceConflict | None = None
 
-    @property
+    @cached_property
     def observation(self) -> Observation:
         """Whether the machine is up and usable, without a read of its kubelet's Lease."""
         return observe(self.slot, self.node, self.group)
@@ -119,7 +120,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     elif (problem := unreadable_keep_off(slot)) and inputs.observation.power is PowerState.OFF:
         yield Obstacle(ObstacleKind.KEPT_OFF, problem)
     yield from _power_cut_obstacles(inputs)
-    if any(entry.reason == FreezeCause.TIME_IN_FUTURE for entry in slot.status.conditions):
+    if FreezeCause.TIME_IN_FUTURE in [entry.reason for entry in slot.status.conditions]:
         yield Obstacle(ObstacleKind.TIME_IN_FUTURE, "it has a timestamp in the future")
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
@@ -159,13 +160,13 @@ def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
 
 def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
     """Return whether a new claim may take over the machine, which is booting or can accept pods."""
+    if inputs.group is None or (inputs.observation.gate_blocker and not _is_booting_for_any_source(inputs)):
+        return False
     takeover = Takeover(inputs.slot, inputs.claims)
     is_offered = takeover.allows() and not (takeover.is_wakeable or takeover.needs_new_startup)
     if not any(claim.active for claim in inputs.claims):
         is_offered = is_offered or bool(unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims))
-    if inputs.group is None or not is_offered:
-        return False
-    return _is_booting_for_any_source(inputs) or inputs.observation.gate_blocker is None
+    return is_offered
 
 
 def has_ended_during_boot(claim: NodeClaim) -> bool:
