@@ -58,7 +58,7 @@ class Outcome:
     Attributes:
         messages: One line for each change, or one that says that no change was needed.
         warnings: Reasons why the change may not have the effect that the user expects.
-        written: The NodeClaim that was claimed or released, the ScheduledMachine after a schedule action, or None.
+        written: The slot after a change of its requests, the ScheduledMachine after a schedule action, or None.
         summary: The result without the names of API objects, for the web UI. Empty if `messages` has no such names.
     """
 

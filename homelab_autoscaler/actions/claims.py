@@ -1,354 +1,210 @@
-"""Claims and releases a machine for a user."""
+"""Changes the user's setting for a machine, which is *on*, *off* or none. The operator creates and releases claims."""
 
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
-from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
-from homelab_api.v2alpha1 import Node, NodeClaim, Reason, SlotPhase
+from homelab_api.v2alpha1 import ClaimPhase, Node, SlotPhase
 from homelab_autoscaler.actions.base import Actor, Outcome
-from homelab_autoscaler.actions.errors import ActionError, ClosedWindowError, NotClaimedError
+from homelab_autoscaler.actions.errors import ActionError, NotClaimedError
 from homelab_autoscaler.actions.freezes import frozen_pool_warning
-from homelab_autoscaler.actions.keep_offs import undo_keep_off
-from homelab_autoscaler.actions.lookup import (
-    find_closed_schedule,
-    find_pool,
-    get_max_provision_time,
-    unreconciled_slots_warning,
-)
-from homelab_autoscaler.actions.needs import Need, find_need
+from homelab_autoscaler.actions.lookup import find_closed_schedule, find_pool, unreconciled_slots_warning
 from homelab_autoscaler.actions.reclaims import find_reclaim
-from homelab_autoscaler.actions.shed_claims import forget_shed_claim, is_discard_request
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import DEPENDENCY, MANUAL, MANUAL_POWER_ON, awaits_power_test, source_of
-from homelab_autoscaler.claim.takeover import Takeover
-from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
-from homelab_autoscaler.phase import find_owning_claim
-from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, get_or_none
-from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
+from homelab_autoscaler.claim.sources import ADOPTION, FROM_USERS, POWER_TEST, SCRIPT, SOURCES
+from homelab_autoscaler.claim.stored_requests import current_requests
+from homelab_autoscaler.lifecycle.requests import MachineRequest
+from homelab_autoscaler.lifecycle.snapshot_readers import claims_of
+from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
-from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.slot.standing_request import find_interrupted_claim
+from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, MAX_SCRIPTS, Off, On, StoredRequests, why_unreadable
 from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
+from homelab_autoscaler.views.requests import describe_request
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable
     from datetime import datetime
-
-    from homelab_autoscaler.runtime import Client
-    from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
-
 
 MAX_CLAIM_DURATION: Final = timedelta(days=366)
 """A later expiry is probably a typo. To keep a machine on indefinitely, claim it without an expiry."""
-_HANDOVER_TIME: Final = timedelta(seconds=3)
-"""Lets the operator finish the handover to a new claim before the next one begins."""
+_MAX_TRIES: Final = 2 * MAX_SCRIPTS
+"""Each conflict means that another writer has succeeded."""
 
 
-def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool = False) -> Outcome:
-    """Keep the machine on until `expires_at`, or until it is released if that is None.
+class Change(NamedTuple):
+    """The slot after `change_requests`, and its record before and after."""
 
-    If a user has already claimed the machine, this changes when that claim expires. It also ends a keep-off.
+    slot: Node
+    before: StoredRequests
+    after: StoredRequests
 
-    Args:
-        actor: The user.
-        slot: The machine's slot.
-        expires_at: A time at most `MAX_CLAIM_DURATION` away.
-        force: Claim the machine even if its schedule window is closed.
+
+def change_requests(actor: Actor, slot: Node, change: Callable[[Node, StoredRequests], StoredRequests]) -> Change:
+    """Apply a function to the slot's stored requests. After a conflict, it is applied to the other writer's result.
 
     Raises:
-        ActionError: The machine is reclaimed, another source has claimed it, or its schedule or a power cut forbids
-            a claim.
+        ActionError: The slot was replaced, or kept changing.
+        ApiError: A request failed.
     """
-    if not (find_keep_off(slot, actor.clock.now()) or unreadable_keep_off(slot)):
-        return _claim(actor, slot, expires_at, force=force)
-    _check_claimable(actor, slot, force=force)
-    (ended,) = undo_keep_off(actor, slot).messages
-    try:
-        outcome = _claim(actor, slot, expires_at, force=force)
-    except ActionError as error:  # For example, its schedule was faster.
-        raise ActionError(f"{ended}, but {error}") from error
-    outcome.messages.insert(0, ended)
-    outcome.summary += ". It is no longer kept off"
+    for _ in range(_MAX_TRIES):
+        current = actor.client.get(Node, slot.name, slot.namespace)
+        if current.uid != slot.uid or current.deleting:
+            raise ActionError(f'slot "{slot.name}" was deleted. Try again if it has been created again.')
+        claims = claims_of(current, list_claims_for_slots(actor.client, slot.namespace, {slot.name}))
+        before = current_requests(current, claims, actor.clock.now())
+        after = change(current, before)
+        if after == before and not why_unreadable(current):
+            return Change(current, before, after)
+        # With the new requests, the record may have to name the live claim.
+        after = current_requests(current, claims, actor.clock.now(), after)
+        with suppress(ConflictError):
+            return Change(
+                patch_metadata(actor.client, current, {"annotations": after.changes_to(current)}), before, after
+            )
+    raise ActionError(f"the requests of {slot.name} keep changing. Try again.")
+
+
+def claim(actor: Actor, slot: Node, until: datetime | None, *, replaces_off: bool = True) -> Outcome:
+    """Keep the machine on until a time, or for None until it is released. This replaces the earlier setting.
+
+    Raises:
+        ActionError: A reclaim, a kill switch or a power cut forbids a claim. Without `replaces_off`, so does *off*.
+    """
+
+    def turn_on(current: Node, record: StoredRequests) -> StoredRequests:
+        if record.off and not replaces_off:
+            raise ActionError(f"cannot claim {slot.name}: it is {record.off.describe()}. Claim it by name instead.")
+        return with_retry(current, replace(record, on=On(until, actor.recorded_name), off=None))
+
+    check_claimable(actor, slot)
+    change = change_requests(actor, slot, turn_on)
+    end = f"{actor.format_time(until)}, in {format_time_span(until - actor.clock.now())}" if until else "it is released"
+    outcome = _report(actor, change, f"{slot.name} is claimed until {end}")
+    outcome.warn(_operator_warning(actor, slot, until))
+    if slot.spec.unsupported_reason:
+        problem = f"{slot.spec.unsupported_reason}. {UNREADABLE_FIX}"
+        outcome.warn(f"the operator does not power {slot.name} on or off: {problem}.")
     return outcome
 
 
-def _check_claimable(actor: Actor, slot: Node, *, force: bool) -> None:
-    """Raise ActionError if a claim would be rejected anyway, so that the machine's keep-off stays in effect."""
-    client = actor.client
-    _outside_window_annotations(slot, find_closed_schedule(client, slot, actor.clock.now()), force=force)
-    _check_not_reclaimed(client, slot)
-    if rejection := why_claim_rejected(slot, find_pool(client, slot)):
-        raise ActionError(rejection)
-    takeover = Takeover(slot, list_claims_for_slots(client, slot.namespace, {slot.name}))
-    if takeover.claim_blocking_users and find_manual_claim(client, slot) is None:
-        raise ActionError(f"cannot claim {slot.name}: it is kept off, but is not off yet. Try again when it is off.")
+def with_retry(slot: Node, record: StoredRequests) -> StoredRequests:
+    """Return the record for a user's new request, which does not wait for the backoff after a failed boot."""
+    last = slot.status.last_claim
+    return replace(record, retry_after=last.uid if last and last.phase is ClaimPhase.FAILED else "")
 
 
-def _claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool) -> Outcome:
-    existing = find_manual_claim(actor.client, slot)
-    # When the machine was powered on manually, the operator created a claim whose expiry cannot be removed. To keep the
-    # machine on indefinitely, create a new claim. The claim from `init` is replaced too, because a power test ends it.
-    if (
-        existing is None
-        or awaits_power_test(existing)
-        or (expires_at is None and source_of(existing) is MANUAL_POWER_ON)
-    ):
-        outcome = create_claim(actor, slot, expires_at, {}, force=force)
-    else:
-        # A pool claim becomes the user's own.
-        outcome = update_claim(actor, existing, expires_at, {names.ANNOTATION_POOL_CLAIM: None})
-        outcome.warn(frozen_pool_warning(actor, slot, expires_at))
-    outcome.summary = (
-        f"{slot.name} is claimed until {actor.format_time(expires_at) if expires_at else 'it is released'}"
-    )
-    return outcome
-
-
-def find_manual_claim(client: Client, slot: Node) -> NodeClaim | None:
-    """Return the claim with which a user, or a manual power-on, currently requests the slot's machine, or None."""
-    claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-    requesting = (entry for entry in claims if entry.wants_machine and not entry.spec.unsupported_reason)
-    return next((entry for entry in requesting if source_of(entry) in {MANUAL, MANUAL_POWER_ON}), None)
-
-
-def _check_not_reclaimed(client: Client, slot: Node) -> None:
-    """Raise ActionError if the operator would fail a claim at once. The slot's phase alone lags behind a return."""
-    reclaim = find_reclaim(client, slot) if slot.status.phase is SlotPhase.RECLAIMED else None
+def check_claimable(actor: Actor, slot: Node) -> None:
+    """Raise ActionError if a reclaim, a kill switch or a power cut would overrule a user's request."""
+    # The slot's phase alone lags behind a return.
+    reclaim = find_reclaim(actor.client, slot) if slot.status.phase is SlotPhase.RECLAIMED else None
     if reclaim is not None and not reclaim.deleting:
         raise ActionError(f"cannot claim {slot.name}: it is reclaimed. Return it first.")
+    closed = find_closed_schedule(actor.client, slot, actor.clock.now())
+    if closed is not None and closed.kill_switch:
+        raise ActionError(f"cannot claim {slot.name}: {closed.explanation.rstrip('.')}.")
+    if rejection := why_claim_rejected(slot, find_pool(actor.client, slot)):
+        raise ActionError(rejection)
 
 
-def create_claim(
-    actor: Actor, slot: Node, expires_at: datetime | None, annotations: dict[str, str], *, force: bool
-) -> Outcome:
-    """Create a manual claim with these annotations. See `claim` for the other arguments and the errors."""
-    client, now = actor.client, actor.clock.now()
-    _check_not_reclaimed(client, slot)
-    closed_schedule = find_closed_schedule(client, slot, now)
-    request = ClaimRequest(
-        MANUAL,
-        expires_at=expires_at,
-        max_node_provision_time=get_max_provision_time(client, slot),
-        annotations=annotations | _outside_window_annotations(slot, closed_schedule, force=force),
-        requested_by=actor.recorded_name,
-    )
-    factory = ClaimFactory(client, actor.clock, actor.settings)
-    try:
-        claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-        created = factory.create(slot, request.with_handover(find_slot(client, slot) or slot, claims), read_at=None)
-    except SlotUnavailableError as error:
-        raise ActionError(str(error)) from error
-    if created.spec.expires_at != expires_at:
-        # The API server dropped the field because its CRD is outdated. This claim would never expire.
-        factory.release(created, Reason.DELETED_BY_HAND)
-        raise ActionError(
-            f"cannot claim {slot.name} with an expiry time, because the NodeClaim CRD is outdated. The claim was "
-            f"released. {APPLY_CRDS_HINT}"
+def release(actor: Actor, slot: Node, *, only_on: bool = False) -> Outcome:
+    """Clear the user's setting, an adoption and the wait for a power test, and list the requests that remain.
+
+    With `only_on`, clear nothing but *on*.
+
+    Raises:
+        NotClaimedError: There was nothing to clear, and nothing else requests the machine.
+    """
+
+    def clear(_: Node, record: StoredRequests) -> StoredRequests:
+        return (
+            replace(record, on=None) if only_on else replace(record, on=None, off=None, adopted=False, untested=False)
         )
-    expiry = f"; {_describe_expiry(actor, expires_at)}" if expires_at else ""
-    outcome = Outcome([f'nodeclaim "{created.name}" created for {slot.name}{expiry}'], written=created)
-    outcome.warn(
-        unreconciled_slots_warning(client, [slot], slot.namespace) or frozen_pool_warning(actor, slot, expires_at)
-    )
-    if slot.spec.unsupported_reason:
-        outcome.warn(
-            f"the operator does not power {slot.name} on or off: {slot.spec.unsupported_reason}. {UNREADABLE_FIX}."
-        )
+
+    change = change_requests(actor, slot, clear)
+    remaining = _remaining_requests(actor, change)
+    if change.after == change.before and not why_unreadable(slot):
+        if not remaining:
+            raise NotClaimedError(f"{slot.name} is not claimed.")
+        state = "is not claimed by a user"
+    else:
+        state = "is no longer kept off" if change.before.off and not only_on else "is released"
+    if remaining:
+        messages = [f"{slot.name} {state}, and is still requested by:", *(f"  {entry}" for entry in remaining)]
+        messages.append(f"to power it off anyway, run `homelab-autoscaler keep-off {slot.name}`")
+        summary = f"{slot.name} {state}, and is still requested by {'; '.join(remaining)}"
+    else:
+        result = f", and will be {describe_power_off(slot, force=False, by_user=False)}"
+        if slot.spec.probe is None and (pool := find_pool(actor.client, slot)) and pool.reports_connected_autoscaler:
+            result += ", unless it runs pods"
+        summary = f"{slot.name} {state}{'' if change.slot.status.phase is SlotPhase.OFF else result}"
+        messages = [summary]
+    outcome = Outcome(messages, written=change.slot, summary=summary)
+    outcome.warn(frozen_pool_warning(actor, slot))
     return outcome
 
 
-def update_claim(
-    actor: Actor, existing: NodeClaim, expires_at: datetime | None, annotations: Mapping[str, str | None]
-) -> Outcome:
-    """Set a claim's expiry and annotations. None removes a value.
+def _remaining_requests(actor: Actor, change: Change) -> list[str]:
+    """Describe the requests after a change. The slot's status may not show the stored ones yet."""
+    record = change.after
+    stored = [MachineRequest(SCRIPT, script.by) for key, script in record.scripts.items() if key != ENDED_SCRIPTS]
+    stored += [MachineRequest(ADOPTION)] * record.adopted + [
+        MachineRequest(POWER_TEST, "not run yet")
+    ] * record.untested
+    derived = (
+        entry for entry in change.slot.status.requests if SOURCES.get(entry.source) not in {*FROM_USERS, ADOPTION}
+    )
+    # The setting that has just been cleared may be what overrules a request.
+    counted = [entry for entry in derived if not entry.overruled_by or change.before.off != record.off]
+    entries = (*(request.to_status() for request in stored), *counted)
+    return [describe_request(entry.model_copy(update={"overruled_by": ""}), actor.format_time) for entry in entries]
 
-    Raises:
-        ActionError: The claim has ended.
+
+def keep_off(actor: Actor, slot: Node, until: datetime | None, *, force: bool = False) -> Outcome:
+    """Keep the machine off until a time, or for None until that is undone. This replaces the earlier setting.
+
+    With `force`, the shutdown of the current boot ignores use and mounts, and deletes pods that cannot be evicted.
     """
-    changes = {key: value for key, value in annotations.items() if existing.metadata.annotations.get(key) != value}
-    if expires_at == existing.spec.expires_at and not changes:
-        return Outcome(
-            [f'nodeclaim "{existing.name}" unchanged; {_describe_expiry(actor, expires_at)}'], written=existing
-        )
-    # The UID makes the patch fail if another claim has taken the name.
-    spec = {"expiresAt": format_time(expires_at) if expires_at else None}
-    patch = MergePatch({"metadata": {"uid": existing.uid, "annotations": changes}, "spec": spec})
-    try:
-        updated = actor.client.patch(NodeClaim, existing.name, existing.namespace, patch)
-    except (NotFoundError, ConflictError):
-        updated = None
-    if updated is None or not updated.wants_machine:
-        raise ActionError(f'nodeclaim "{existing.name}" has just ended. Try again.')
-    return Outcome([f'nodeclaim "{existing.name}" updated; {_describe_expiry(actor, expires_at)}'], written=updated)
-
-
-def _describe_expiry(actor: Actor, expires_at: datetime | None) -> str:
-    if expires_at is None:
-        return "lasts until it is released"
-    return f"expires {actor.format_time(expires_at)}, in {format_time_span(expires_at - actor.clock.now())}"
-
-
-def _outside_window_annotations(slot: Node, closed_schedule: ClosedSchedule | None, *, force: bool) -> dict[str, str]:
-    """Return the annotation that allows a claim outside the slot's schedule window, or {} if none is needed.
-
-    Raises:
-        ActionError: The schedule's `spec.killSwitch` is on, or the window is closed and `force` is not set.
-    """
-    if closed_schedule is None:
-        return {}
-    if closed_schedule.kill_switch or not force:
-        rejection = ActionError if closed_schedule.kill_switch else ClosedWindowError
-        raise rejection(f"cannot claim {slot.name}: {closed_schedule.explanation.rstrip('.')}.")
-    return {ANNOTATION_OUTSIDE_WINDOW: "true"}
-
-
-def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manual_only: bool = False) -> Outcome:
-    """Release a claim, or a slot's active claim. The machine is powered off unless a pod or schedule needs it.
-
-    This also stops the operator from renewing a failed manual claim, and from restoring a claim after a power cut.
-
-    Args:
-        actor: The user.
-        target: The claim or the slot.
-        force: Power off even a needed machine, and delete the pods that cannot be evicted. This also applies to a drain
-            that is already in progress.
-        manual_only: If the target is a slot, leave the claims of other sources, such as a schedule.
-
-    Raises:
-        NotClaimedError: There was nothing to release or to force.
-    """
-    client, outcome = actor.client, Outcome()
-    slot = find_slot(client, target)
-    if slot and (failed := delete_renewable_claim(client, slot)):
-        outcome.messages.append(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
-        outcome.summary = f"{slot.name} is released. The operator stops trying to boot it"
-    if slot and (interrupted := _end_standing_request(client, slot, manual_only=manual_only)):
-        outcome.messages.append(f'nodeclaim "{interrupted.name}" deleted; it no longer keeps {slot.name} on')
-    shed = ShedClaim.read(slot) if slot else None
-    if slot and shed and (shed.call is MANUAL.call or not manual_only) and forget_shed_claim(actor, slot):
-        outcome.messages.append(f"the claim of {slot.name} will not be restored after the power cut")
-    if isinstance(target, NodeClaim):
-        _release_claim(actor, target, slot, outcome, force=force)
-    else:
-        claims = list_claims_for_slots(client, target.namespace, {target.name})
-        claims = [candidate for candidate in claims if source_of(candidate) is MANUAL or not manual_only]
-        if released := find_owning_claim(entry for entry in claims if entry.active and not is_discard_request(entry)):
-            _release_claim(actor, released, slot, outcome, force=force)
-        elif force and _force_unclaimed_drain(client, target, claims):
-            pods = "" if target.spec.probe else "; pods that cannot be evicted are deleted"
-            outcome.messages.append(f"{target.name} will be powered off{power_off_caveat(target, force=True)}{pods}")
-    if not outcome.messages:
-        raise NotClaimedError(f"{target.name} has no active claim.")
-    if slot:
-        outcome.warn(frozen_pool_warning(actor, slot))
+    off = Off(until, actor.recorded_name, forced_at=actor.clock.now().replace(microsecond=0) if force else None)
+    change = change_requests(actor, slot, lambda _, record: replace(record, on=None, off=off))
+    undo = f"you run `homelab-autoscaler keep-off {slot.name} --undo`" if force else "you undo that"
+    outcome = _report(actor, change, f"{slot.name} is kept off until {actor.format_time(until) if until else undo}")
+    if reason := why_stays_on(slot):
+        outcome.warn(f"this only prevents a power-on. The operator does not power {slot.name} off, because {reason}.")
+    elif force:
+        pods = "" if slot.spec.probe else "; pods that cannot be evicted are deleted"
+        outcome.messages.append(f"{slot.name} will be powered off{power_off_caveat(slot, force=True)}{pods}")
+    elif slot.spec.activity_check is not None:
+        outcome.messages.append(f"if {slot.name} is in use, its power-off waits until that use ends")
+    if change.after.scripts.keys() - {ENDED_SCRIPTS}:
+        outcome.warn(f"a command that has claimed {slot.name} is still running, and does not keep it on.")
+    if find_reclaim(actor.client, slot) is not None:
+        outcome.warn(f"{slot.name} is reclaimed, so the operator does not power it off until it is returned.")
+    outcome.warn(_operator_warning(actor, slot))
     return outcome
 
 
-def _end_standing_request(client: Client, slot: Node, *, manual_only: bool) -> NodeClaim | None:
-    """Delete and return the finished claim that the operator would otherwise resume, if the slot has one."""
-    interrupted = find_interrupted_claim(slot, list_claims_for_slots(client, slot.namespace, {slot.name}))
-    if interrupted is None or (manual_only and source_of(interrupted) is not MANUAL):
-        return None
-    with suppress(NotFoundError):
-        client.delete(NodeClaim, interrupted.name, interrupted.namespace, uid=interrupted.uid)
-    return interrupted
+def undo_keep_off(actor: Actor, slot: Node) -> Outcome:
+    """Clear *off*, so that requests count again."""
+    change = change_requests(actor, slot, lambda _, record: replace(record, off=None))
+    if not (change.before.off or why_unreadable(slot)):
+        return Outcome([f"{slot.name} is not kept off"])
+    outcome = Outcome([f"{slot.name} is no longer kept off"], written=change.slot)
+    if slot.status.phase is SlotPhase.DRAINING and not why_stays_on(slot):
+        outcome.warn(f"the shutdown continues unless a pod or schedule requests {slot.name}, or you claim it.")
+    return outcome
 
 
-def find_slot(client: Client, target: NodeClaim | Node) -> Node | None:
-    """Read the slot again, or read the claim's slot. Return None if the slot does not exist."""
-    return get_or_none(client, Node, target.name if isinstance(target, Node) else target.slot_name, target.namespace)
+def _report(actor: Actor, change: Change, result: str) -> Outcome:
+    """Return the outcome of a new setting, which names the setting that it has replaced."""
+    old, new = change.before.on or change.before.off, change.after.on or change.after.off
+    replaced = f". Before, it was {old.describe(actor.format_time)}" if old and old != new else ""
+    return Outcome([result + replaced], written=change.slot)
 
 
-def delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:
-    """Delete and return the failed claim that the operator would otherwise renew, if the slot has one."""
-    failed = find_claim_to_renew(slot, list_claims_for_slots(client, slot.namespace, {slot.name}))
-    if failed is None:
-        return None
-    try:
-        client.delete(NodeClaim, failed.name, failed.namespace, uid=failed.uid)
-    except NotFoundError:
-        return None
-    return failed
-
-
-def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome: Outcome, *, force: bool) -> None:
-    subject, slot_name = f'nodeclaim "{released.name}"', released.slot_name
-    need = find_need(actor, slot) if slot and not released.deleting else None
-    result = _describe_result(slot, None if force else need, force=force)
-    if released.deleting:
-        outcome.messages.append(f"{subject} is already released; see `homelab-autoscaler explain {slot_name}`")
-        outcome.summary = f"{slot_name} is already released"
-    elif need and need.is_certain and need.source is source_of(released) and not force:
-        outcome.summary = f"{slot_name} is not claimed by a user, and {result}"
-        outcome.messages.append(outcome.summary)
-    else:
-        _end_request(actor, released, need, force=force)
-        outcome.written = released
-        outcome.messages.append(f"{subject} released; {slot_name} {result}")
-        outcome.summary = f"{slot_name} is released, and {result}"
-    if slot and why_stays_on(slot):
-        return
-    keep_off = f"run `homelab-autoscaler keep-off {slot_name}`"
-    if need and need.source is DEPENDENCY:
-        outcome.messages.append(f"to power it off, power off {need.description} first")
-    if not force:
-        if need and need.is_certain and need.source is not DEPENDENCY:
-            mounts = ", and stop the pods that mount its share" if need.pod and slot and slot.spec.probe else ""
-            outcome.messages.append(f"to power it off anyway, {keep_off}{mounts}")
-        return
-    if need and need.pod:
-        outcome.warn(f"{need.description} needs {slot_name}, and may wake it again. To prevent that, {keep_off}.")
-    # Request force only after the release. In the other order, an interrupted action would leave the request on an
-    # active claim, and a later release would delete pods unexpectedly.
-    try:
-        _request_force(actor.client, released, "true")
-    except ApiError as error:
-        raise ActionError(f"{subject} is released, but its shutdown could not be forced: {error}") from error
-    if not (slot and slot.spec.probe):
-        outcome.messages.append(f"pods on {slot_name} that cannot be evicted are deleted")
-
-
-def _end_request(actor: Actor, released: NodeClaim, need: Need | None, *, force: bool) -> None:
-    if need and not force and not released.committed and source_of(released) in {MANUAL, MANUAL_POWER_ON}:
-        # Without a finalizer, a deleted claim would disappear before the operator sees why it has ended.
-        delay = _HANDOVER_TIME if released.is_successor else timedelta()
-        update_claim(actor, released, actor.clock.now().replace(microsecond=0) + delay, {})
-    else:
-        factory = ClaimFactory(actor.client, actor.clock, actor.settings)
-        factory.release(released, Reason.DELETED_BY_HAND if force else Reason.UNCLAIMED)
-
-
-def _describe_result(slot: Node | None, need: Need | None, *, force: bool) -> str:
-    """Return what happens to a released machine, worded to follow its name."""
-    if need and need.is_certain:
-        return f"stays on for {need.description}"
-    unless = f", unless {need.description} needs it" if need and not (slot and why_stays_on(slot)) else ""
-    return f"will be {describe_power_off(slot, force=force) if slot else 'powered off'}{unless}"
-
-
-def _force_unclaimed_drain(client: Client, slot: Node, claims: list[NodeClaim]) -> bool:
-    """Force the drain of a machine that has no active claim. Return False if no shutdown is in progress."""
-    takeover = Takeover(slot, claims)
-    if not takeover.shutdown_ids:
-        return False
-    _request_force(client, takeover.claim or slot, "true" if takeover.claim else takeover.shutdown_ids[0])
-    return True
-
-
-def _request_force(client: Client, target: NodeClaim | Node, value: str) -> None:
-    annotations = {names.ANNOTATION_FORCE_DRAIN: value}
-    if isinstance(target, NodeClaim) and end_reason(target) is Reason.UNCLAIMED:
-        annotations[names.ANNOTATION_END_REASON] = Reason.DELETED_BY_HAND  # No pod or schedule takes over any more.
-    metadata = {"uid": target.uid, "annotations": annotations}
-    with suppress(NotFoundError):  # A claim that never had its machine disappears as soon as it is released.
-        client.patch(type(target), target.name, target.namespace, MergePatch({"metadata": metadata}))
+def _operator_warning(actor: Actor, slot: Node, until: datetime | None = None) -> str:
+    return unreconciled_slots_warning(actor.client, [slot], slot.namespace) or frozen_pool_warning(actor, slot, until)

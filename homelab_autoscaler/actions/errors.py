@@ -13,9 +13,5 @@ class InvalidInputError(ActionError):
         self.field = field
 
 
-class ClosedWindowError(ActionError):
-    """The machine's schedule window is closed. A claim with `force` would be accepted."""
-
-
 class NotClaimedError(ActionError):
     """The machine has no claim to release."""

@@ -11,7 +11,8 @@ from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.schedule.evaluation import current_calendar
-from homelab_autoscaler.schedule.parser import Blocks, format_override, parse_override, parse_schedule, validate_spec
+from homelab_autoscaler.schedule.parser import format_override, parse_override, parse_schedule, validate_spec
+from homelab_autoscaler.schedule.validation import Blocks
 from homelab_autoscaler.schedule.window import SEARCH_HORIZON, Calendar, ScheduleOverride, is_window_open, next_change
 from homelab_autoscaler.util.time_zones import to_utc_second
 

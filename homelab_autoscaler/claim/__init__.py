@@ -4,5 +4,7 @@ A claim is *active* while it is pending, booting or ready, and *finished* once i
 *committed* while it has the machine finalizer, which means that the machine may have been powered on for it. An
 active claim requests its machine (`wants_machine`) until the claim is deleted.
 
+A claim lives while any request for its machine counts. `sources` lists where requests come from.
+
 Start with `transitions`, then read `create` and `status`. See docs/design/claims.md.
 """

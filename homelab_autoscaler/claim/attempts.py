@@ -13,8 +13,8 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, Call, ClaimPhase, LastClaim, Reason
-from homelab_autoscaler.claim.sources import SOURCES, source_of
+from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, ClaimPhase, LastClaim, Reason
+from homelab_autoscaler.claim.sources import is_background
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
@@ -33,7 +33,7 @@ def creation_backoff(failures: int) -> timedelta:
 
 
 def is_exhausted(last_claim: LastClaim | None, now: datetime, settings: Settings) -> bool:
-    """Return whether the slot has failed too many startups in a row and accepts only manual claims."""
+    """Return whether the slot has failed too many startups in a row and waits for its cooldown or for a user."""
     if last_claim is None or last_claim.last_failure_at is None or last_claim.attempt < settings.max_attempts:
         return False
     cooldown = settings.exhausted_after
@@ -50,19 +50,15 @@ def exhausted_until(last_claim: LastClaim | None, settings: Settings) -> datetim
     return last_claim.last_failure_at + timedelta(seconds=settings.exhausted_after)
 
 
-def next_attempt(
-    last_claim: LastClaim | None, call: Call, now: datetime, settings: Settings, *, is_successor: bool = False
-) -> int:
+def next_attempt(last_claim: LastClaim | None, now: datetime, settings: Settings, *, resets: bool = False) -> int:
     """Return the attempt number for a new claim: one more than the last during a streak, otherwise 1.
 
-    An exhausted slot restarts at 1 for a manual claim, and for any claim after the cooldown. A successor, such as the
-    renewal of a manual claim, does not count as a manual claim here.
+    An exhausted slot restarts at 1 after the cooldown, or with `resets`, which is for a user's new request.
     """
     if last_claim is None or last_claim.last_failure_at is None:
         return 1
     out_of_attempts = last_claim.attempt >= settings.max_attempts
-    resets_attempts = SOURCES[call].resets_attempts and not is_successor
-    if out_of_attempts and (resets_attempts or not is_exhausted(last_claim, now, settings)):
+    if out_of_attempts and (resets or not is_exhausted(last_claim, now, settings)):
         return 1
     return last_claim.attempt + 1
 
@@ -95,7 +91,7 @@ def needs_summary(claim: NodeClaim, last_claim: LastClaim | None) -> bool:
     if last_claim.finished_at is None:
         return True
     if claim.status.finished_at == last_claim.finished_at:  # Timestamps have whole seconds.
-        return claim.predecessor_uid == last_claim.uid
+        return claim.replaced_uid == last_claim.uid
     return claim.status.finished_at is not None and claim.status.finished_at > last_claim.finished_at
 
 
@@ -115,7 +111,7 @@ def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_re
     status = claim.status
     is_caused_by_return = recently_returned and status.reason in _NODE_TIMEOUT_REASONS
     startup_failed = claim.phase is ClaimPhase.FAILED and status.reason in STARTUP_FAILURE_REASONS
-    is_exempt = is_caused_by_return or source_of(claim).is_background
+    is_exempt = is_caused_by_return or is_background(claim)
     if status.ready_at is not None:
         attempt, last_failure_at = status.attempt, None
     elif startup_failed and _was_startup_attempted(claim) and not is_exempt:

@@ -7,20 +7,19 @@ from enum import Enum, auto
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
+from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
-from homelab_autoscaler.claim.takeover import Takeover
-from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.claim.sources import is_background
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.phase.observation import Observation, observe
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import FreezeCause
-from homelab_autoscaler.slot.keep_off import find_keep_off, unreadable_keep_off
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_test import is_under_test
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.requests import find_keep_off, why_unreadable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -56,8 +55,8 @@ class ObstacleKind(Enum):
     SHUTDOWN_PENDING = auto()
 
 
-IGNORED_IN_HANDOVER: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
-"""The obstacles that do not apply to the handover of a running machine to a new claim."""
+IGNORED_WHILE_RUNNING: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
+"""The obstacles that do not apply to a machine that `is_running_and_free`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +116,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.RECLAIMED, "it is reclaimed by its owner")
     if keep_off := find_keep_off(slot, now):
         yield Obstacle(ObstacleKind.KEPT_OFF, f"it is {keep_off.describe()}", keep_off.until)
-    elif (problem := unreadable_keep_off(slot)) and inputs.observation.power is PowerState.OFF:
+    elif (problem := why_unreadable(slot)) and inputs.observation.power is PowerState.OFF:
         yield Obstacle(ObstacleKind.KEPT_OFF, problem)
     yield from _power_cut_obstacles(inputs)
     if FreezeCause.TIME_IN_FUTURE in [entry.reason for entry in slot.status.conditions]:
@@ -151,40 +150,31 @@ def _spec_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
 
 
 def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
-    # Until the pool is shed, a running machine can still be handed over.
+    # Until the pool is shed, a running machine can still be claimed.
     if (cut := find_power_cut(inputs.group)) and (cut.forbids_claims or inputs.observation.power is PowerState.OFF):
         yield Obstacle(ObstacleKind.POWER_CUT, cut.message)
-    elif ShedClaim.read(inputs.slot) is not None:
-        yield Obstacle(ObstacleKind.POWER_CUT, "its claim from before a power cut is being restored")
 
 
-def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
-    """Return whether a new claim may take over the machine, which is booting or can accept pods."""
-    if inputs.group is None or (inputs.observation.gate_blocker and not _is_booting_for_any_source(inputs)):
-        return False
-    takeover = Takeover(inputs.slot, inputs.claims)
-    is_offered = takeover.allows() and not (takeover.is_wakeable or takeover.needs_new_startup)
-    if not any(claim.active for claim in inputs.claims):
-        is_offered = is_offered or bool(unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims))
-    return is_offered
+def is_running_and_free(inputs: AvailabilityInput) -> bool:
+    """Return whether a new request can have the machine without another boot, and no workload requests it now."""
+    if inputs.group is None or inputs.observation.gate_blocker:
+        return inputs.group is not None and _is_booting_in_background(inputs)
+    if live := next((claim for claim in inputs.claims if claim.wants_machine), None):
+        return is_background(live)
+    take_back = TakeBack(inputs.slot, inputs.claims)
+    has_resumed = not take_back.released_uid and unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims)
+    return bool(has_resumed) or (take_back.is_possible and not take_back.awaits_next_boot)
 
 
-def has_ended_during_boot(claim: NodeClaim) -> bool:
-    """Return whether the claim has expired or was unclaimed while its machine is booting."""
-    is_booting = claim.phase is ClaimPhase.BOOTING
-    return is_booting and claim.deleting and end_reason(claim) in {Reason.EXPIRED, Reason.UNCLAIMED}
-
-
-def _is_booting_for_any_source(inputs: AvailabilityInput) -> bool:
-    """Return whether the machine is booting for a claim that any source may replace, and will then accept pods."""
-    is_booting = any(claim.is_starting_up or has_ended_during_boot(claim) for claim in inputs.claims)
-    is_offered = is_booting and Takeover(inputs.slot, inputs.claims).allows()
-    return is_offered and not (inputs.node and has_lasting_cordon(inputs.node))
+def _is_booting_in_background(inputs: AvailabilityInput) -> bool:
+    """Return whether the machine is booting for a rollout or a maintenance wake, and will then accept pods."""
+    is_booting = any(claim.is_starting_up and is_background(claim) for claim in inputs.claims)
+    return is_booting and not (inputs.node and has_lasting_cordon(inputs.node))
 
 
 def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
-    if _is_booting_for_any_source(inputs):
-        return  # A new claim waits for that boot.
+    if _is_booting_in_background(inputs):
+        return  # A new request shares that boot.
     observation = inputs.observation
     if observation.power is PowerState.ON:
         yield Obstacle(ObstacleKind.ON, "its machine is still on")

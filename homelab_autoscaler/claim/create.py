@@ -1,7 +1,7 @@
 """Create and release claims so that a slot never gets two active claims.
 
-The provider, schedules, adoption and the CLI all create claims, possibly from different processes. They coordinate only
-through the API server:
+The provider and several controllers create claims, possibly from different processes. They coordinate only through
+the API server:
 
 1. A claim's name is derived from the slot and its `status.lastClaim`, the summary of its last finished claim. If two
    creators read the same slot, they choose the same name and one of them gets AlreadyExists.
@@ -9,8 +9,8 @@ through the API server:
    `status.lastClaim` yet.
 3. After creating a claim, the creator lists the slot's claims. If two are active, the newer one is deleted.
 
-A *successor* is the one claim that may be created next to an active claim, its *predecessor*. It is named from the
-predecessor's UID, so competing successors also collide.
+Only a claim that takes a shutdown back may be created next to an active claim. It is named from the UID of that
+released claim, so competing creators also collide.
 
 When `ClaimFactory.create` returns, the claim is stored and had no active competitor in that list. Claims applied
 directly by a user bypass this protocol. The validating webhook rejects duplicates among those, and the claim controller
@@ -20,8 +20,7 @@ fails any duplicate that gets through. See docs/design/claims.md.
 from __future__ import annotations
 
 import secrets
-from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -39,10 +38,9 @@ from homelab_api.v2alpha1 import (
     NodeClaimSpec,
     Reason,
 )
-from homelab_autoscaler.claim.duplicates import is_predecessor, which_is_newer
+from homelab_autoscaler.claim.duplicates import is_replaced_by, which_is_newer
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import claim_labels, claim_name, next_claim_name
-from homelab_autoscaler.claim.takeover import Takeover
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
@@ -54,15 +52,14 @@ from homelab_autoscaler.runtime.errors import (
     ServerTimeoutError,
     TransportError,
 )
-from homelab_autoscaler.slot.keep_off import why_kept_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
+from homelab_autoscaler.slot.requests import why_kept_off
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
-    from datetime import datetime
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.claim.sources import ClaimSource
+    from homelab_autoscaler.claim.sources import Source
     from homelab_autoscaler.claim.store import ClaimStore
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.settings import Settings
@@ -95,39 +92,25 @@ class SlotGoneError(SlotUnavailableError):
 
 
 @dataclass(frozen=True, slots=True)
-class ClaimRequest:
+class NewClaim:
     """The parameters of a new claim.
 
     Attributes:
-        source: What is requesting the machine.
+        source: The source of its first request.
         max_node_provision_time: How long Cluster Autoscaler waits for a node. The claim gets at least this long to
             become ready. None uses `Settings.boot_budget`.
-        ttl_seconds_after_finished: How long to keep the finished claim. None uses the CRD's default.
-        expires_at: When the claim expires. None keeps it until it is released. The CRD allows this only for manual
-            claims.
+        requested_by: The user, pod or machine that made the request.
         annotations: Additional annotations for the claim.
-        handover_from: None for an ordinary claim. For a successor, the UID of the active claim that it replaces,
-            or "" if there is none.
+        replaces: See `TakeBack.released_uid`.
         delta: How many machines Cluster Autoscaler requests in the same call.
-        requested_by: Replaces the source's `requested_by`.
-        waits_for_node: The successor is not created yet, because the Node cannot accept pods. The machine stays on.
     """
 
-    source: ClaimSource
+    source: Source
     max_node_provision_time: timedelta | None = None
-    ttl_seconds_after_finished: int | None = None
-    expires_at: datetime | None = None
+    requested_by: str = ""
     annotations: Mapping[str, str] | None = None
-    handover_from: str | None = None
+    replaces: str = ""
     delta: int | None = None
-    requested_by: str | None = None
-    waits_for_node: bool = False
-
-    def with_handover(self, slot: Node, claims: Sequence[NodeClaim]) -> ClaimRequest:
-        """Return this request as a handover, if its source may take the slot's machine over."""
-        takeover = Takeover(slot, claims)
-        predecessor_uid = takeover.claim.uid if takeover.claim and takeover.claim.active else ""
-        return replace(self, handover_from=predecessor_uid) if takeover.allows(self.source) else self
 
 
 class ClaimFactory:
@@ -148,10 +131,10 @@ class ClaimFactory:
         self._clock = clock
         self._settings = settings
 
-    def build(self, slot: Node, request: ClaimRequest) -> NodeClaim:
+    def build(self, slot: Node, request: NewClaim) -> NodeClaim:
         """Return the claim that would be created for the slot now.
 
-        The attempt number is left unset. The claim controller assigns it. A random request ID in the annotations lets
+        The attempt number is left unset. The claim controller assigns it. A random ID in the annotations lets
         the creator recognize its own claim if the response to the create request is lost.
         """
         now = self._clock.now()
@@ -159,17 +142,14 @@ class ClaimFactory:
         spec = NodeClaimSpec(
             slot_ref=ClaimSlotRef(name=slot.name),
             request=NodeClaimRequest(call=request.source.call, group=slot.group, delta=request.delta),
-            requested_by=request.requested_by or request.source.requested_by,
+            requested_by=request.requested_by or None,
             requested_at=now,
-            deadline_at=None if request.source.never_powers_on else now + timedelta(seconds=boot_window),
+            deadline_at=now + timedelta(seconds=boot_window),
             max_node_provision_time=request.max_node_provision_time,
-            expires_at=request.expires_at,
         )
-        if request.ttl_seconds_after_finished is not None:
-            spec = spec.model_copy(update={"ttl_seconds_after_finished": request.ttl_seconds_after_finished})
-        annotations = {**(request.annotations or {}), names.ANNOTATION_REQUEST_ID: secrets.token_hex(8)}
-        if request.handover_from is not None:
-            annotations[names.ANNOTATION_HANDOVER_FROM] = request.handover_from
+        annotations = {**(request.annotations or {}), names.ANNOTATION_CREATE_ID: secrets.token_hex(8)}
+        if request.replaces:
+            annotations[names.ANNOTATION_REPLACES] = request.replaces
         return NodeClaim(
             metadata=ObjectMeta(
                 name=_name_for(slot, request),
@@ -181,7 +161,7 @@ class ClaimFactory:
             spec=spec,
         )
 
-    def create(self, slot: Node, request: ClaimRequest, *, read_at: float | None) -> NodeClaim:
+    def create(self, slot: Node, request: NewClaim, *, read_at: float | None) -> NodeClaim:
         """Create a claim for the slot and verify that it is the only active one.
 
         Args:
@@ -202,7 +182,7 @@ class ClaimFactory:
             raise rejections[claim.uid]
         return claim
 
-    def create_unverified(self, slot: Node, request: ClaimRequest, *, read_at: float | None) -> NodeClaim:
+    def create_unverified(self, slot: Node, request: NewClaim, *, read_at: float | None) -> NodeClaim:
         """Store a claim without checking for duplicates. The caller must `verify` or `release` it.
 
         This first half of `create` is separate so that many new claims can be verified with one list request.
@@ -218,7 +198,7 @@ class ClaimFactory:
         try:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:
-            if not request.handover_from:  # A successor's name does not depend on the slot's status.
+            if not request.replaces:  # Otherwise the name does not depend on the slot's status.
                 slot = self._wait_for_free_name(slot)
         try:
             return self._create_with_retry(slot, request)
@@ -265,7 +245,7 @@ class ClaimFactory:
             # The claim controller may have superseded ours already. Deleting the other would then leave no claim.
             is_ours_active = any(claim.uid == ours.uid for claim in active)
             for other in active:
-                if other.uid == ours.uid or is_predecessor(other, ours):
+                if other.uid == ours.uid or is_replaced_by(other, ours):
                     continue
                 if is_ours_active and which_is_newer(ours, other) == "other":
                     deleted = self._delete_if_unchanged(other)
@@ -346,22 +326,6 @@ class ClaimFactory:
         assert failure is not None
         raise failure
 
-    def expire(self, claim: NodeClaim) -> None:
-        """Delete an expired claim, provided that it has not changed since it was read.
-
-        The reason is written before the delete. After a crash in between, the claim is still expired and the next
-        reconcile retries.
-
-        Raises:
-            ConflictError: The claim has changed. A user may have extended it.
-        """
-        annotated = self._record_release(claim, Reason.EXPIRED, drain_timeout=None)
-        version = annotated.metadata.resource_version
-        with suppress(NotFoundError):
-            self._store.delete(
-                NodeClaim, annotated.name, annotated.namespace, uid=annotated.uid, resource_version=version
-            )
-
     def _record_release(self, claim: NodeClaim, reason: Reason, drain_timeout: timedelta | None) -> NodeClaim:
         """Write the end reason and the drain timeout in one patch. A claim that is already ending keeps its reason."""
         body: JsonObject = {}
@@ -383,8 +347,8 @@ class ClaimFactory:
             raise SlotGoneError(f'slot "{slot.name}" was deleted and created again')
         return fresh
 
-    def _create_with_retry(self, slot: Node, request: ClaimRequest) -> NodeClaim:
-        """Create the claim. If the response is lost, read the claim back and compare its request ID."""
+    def _create_with_retry(self, slot: Node, request: NewClaim) -> NodeClaim:
+        """Create the claim. If the response is lost, read the claim back and compare its ID."""
         claim = self.build(slot, request)
         failure: ApiError | None = None
         for _ in range(_MAX_TRIES):
@@ -398,10 +362,10 @@ class ClaimFactory:
                     raise
                 # An earlier try may be stored late.
                 existing = get_or_none(self._store, NodeClaim, claim.name, claim.namespace)
-                if existing is None or not _has_same_request_id(existing, claim):
+                if existing is None or not _has_same_create_id(existing, claim):
                     raise
             if existing is not None:
-                if _has_same_request_id(existing, claim):
+                if _has_same_create_id(existing, claim):
                     return existing
                 raise AlreadyExistsError(f'claim "{claim.name}" already exists', status=409) from failure
         assert failure is not None
@@ -451,8 +415,8 @@ class ClaimFactory:
         return True
 
 
-def _name_for(slot: Node, request: ClaimRequest) -> str:
-    return claim_name(slot.name, slot.uid, request.handover_from) if request.handover_from else next_claim_name(slot)
+def _name_for(slot: Node, request: NewClaim) -> str:
+    return claim_name(slot.name, slot.uid, request.replaces) if request.replaces else next_claim_name(slot)
 
 
 def _shortened_drain_timeout(claim: NodeClaim, requested: timedelta | None) -> timedelta | None:
@@ -482,7 +446,7 @@ def _slot_taken_error(slot_name: str, holder: NodeClaim) -> SlotTakenError:
     return SlotTakenError(slot_name, holder, detail)
 
 
-def _has_same_request_id(existing: NodeClaim, claim: NodeClaim) -> bool:
+def _has_same_create_id(existing: NodeClaim, claim: NodeClaim) -> bool:
     """Return whether the stored claim came from this create call and does not just share its name."""
-    key = names.ANNOTATION_REQUEST_ID
+    key = names.ANNOTATION_CREATE_ID
     return existing.metadata.annotations.get(key) == claim.metadata.annotations[key]

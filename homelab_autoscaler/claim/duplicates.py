@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Literal
 
-from homelab_autoscaler.claim.sources import MANUAL, source_of
+from homelab_autoscaler.claim.sources import FROM_USERS, source_of
 from homelab_autoscaler.claim.transitions import is_deleted_by_user
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
 
 
-def is_predecessor(other: NodeClaim, ours: NodeClaim) -> bool:
-    """Return whether `ours` was created to replace `other`. Only a user may replace a claim that a user deleted."""
-    return ours.predecessor_uid == other.uid and (source_of(ours) is MANUAL or not is_deleted_by_user(other))
+def is_replaced_by(other: NodeClaim, ours: NodeClaim) -> bool:
+    """Return whether `ours` takes back the shutdown of `other`. After a user's deletion, only a user may do that."""
+    return ours.replaced_uid == other.uid and (source_of(ours) in FROM_USERS or not is_deleted_by_user(other))
 
 
 def which_is_newer(ours: NodeClaim, other: NodeClaim) -> Literal["ours", "other"]:

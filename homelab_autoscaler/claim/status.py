@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from homelab_api.conditions import merge_conditions, new_condition, sanitize_message, without_conditions
 from homelab_api.meta import format_duration, format_time
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, RequestStatus, SlotCondition
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.transitions import check_transition
@@ -24,7 +24,7 @@ from homelab_autoscaler.claim.wording import describe_reason, is_failure
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ConflictError, patch_metadata, reread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
     from datetime import datetime
 
     from homelab_api.meta import Condition, JsonObject
@@ -57,13 +57,14 @@ class ClaimStatusWriter:
         self._events = recorder
         self._clock = clock
 
-    def set_attempt(self, claim: NodeClaim, attempt: int) -> NodeClaim:
-        """Set the claim's attempt number, unless it already has one."""
+    def set_attempt(self, claim: NodeClaim, attempt: int, requests: Sequence[RequestStatus] = ()) -> NodeClaim:
+        """Set the claim's attempt number and its first requests, unless it already has a number."""
         if claim.status.attempt:
             return claim
         # Helm and Flux take an object without a Ready condition as ready, so the first write includes it.
         not_ready = new_condition(ClaimCondition.READY, False, "Progressing", "The machine is not ready yet.")
-        updated = self._write(claim, {"attempt": attempt}, [not_ready] if claim.phase is ClaimPhase.PENDING else [])
+        fields = {"attempt": attempt, "requests": [entry.to_json() for entry in requests]}
+        updated = self._write(claim, fields, [not_ready] if claim.phase is ClaimPhase.PENDING else [])
         publish_created_event(self._events, updated)
         return updated
 
@@ -150,12 +151,19 @@ class ClaimStatusWriter:
         publish_condition_warnings(self._events, claim, changes)
         return self._write(claim, fields={}, changes=changes)
 
+    def set_requests(self, claim: NodeClaim, requests: Sequence[RequestStatus]) -> NodeClaim:
+        """Set `status.requests`. Nothing is written if they are unchanged."""
+        is_changed = list(requests) != claim.status.requests
+        return self._write(claim, {"requests": [entry.to_json() for entry in requests]} if is_changed else {})
+
     def set_idle(
         self,
         claim: NodeClaim,
         condition: Condition | None,
         since: datetime | None = None,
         stray_pod: StrayPod | None = None,
+        *,
+        used_by_pods: bool = False,
     ) -> None:
         """Set the Idle condition and `status.strayPod`. None removes them.
 
@@ -168,7 +176,8 @@ class ClaimStatusWriter:
         conditions = merge_conditions(conditions, [condition] if condition else [], at or self._clock.now())
         if (conditions, stray_pod) != (claim.status.conditions, claim.status.stray_pod):
             entries = [entry.to_json() for entry in conditions]
-            self._write(claim, {"conditions": entries, "strayPod": stray_pod and stray_pod.to_json()})
+            fields: JsonObject = {"conditions": entries, "strayPod": stray_pod and stray_pod.to_json()}
+            self._write(claim, fields | ({"usedByPods": True} if used_by_pods else {}))
 
     def set_machine_committed(
         self, claim: NodeClaim, message: str, *, power_requested: bool, at: datetime | None = None
@@ -339,9 +348,7 @@ def _event_reason_and_type(claim: NodeClaim) -> tuple[str, Literal["Normal", "Wa
         case ClaimPhase.READY:
             return CLAIM_READY, "Normal"
         case ClaimPhase.FAILED if claim.status.reason is Reason.SUPERSEDED:
-            # A claim that had ended anyway, or that yields to users, was handed over. Any other was a duplicate.
-            is_handover = claim.deleting or claim.spec.expires_at is not None or source_of(claim).yields_to_users
-            return CLAIM_SUPERSEDED, "Normal" if is_handover else "Warning"
+            return CLAIM_SUPERSEDED, "Normal" if claim.deleting else "Warning"  # A take-back, or a duplicate.
         case ClaimPhase.FAILED if is_failure(claim.phase, claim.status.reason):
             return CLAIM_FAILED, "Warning"
         case ClaimPhase.COMPLETED if claim.status.reason is not Reason.CANCELLED_BY_DECREASE:

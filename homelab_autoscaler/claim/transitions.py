@@ -41,7 +41,7 @@ RELEASE_REASONS: Final = frozenset(
         Reason.IDLE,
     }
 )
-"""The reasons with which a source can release a claim. See `ClaimFactory.release`."""
+"""The reasons with which a claim can be released. See `ClaimFactory.release`."""
 _SCALE_DOWN_REASONS: Final = {
     Call.DELETE_NODES: Reason.NODE_DELETED,
     Call.DECREASE_TARGET_SIZE: Reason.CANCELLED_BY_DECREASE,
@@ -101,11 +101,6 @@ def end_reason(claim: NodeClaim) -> Reason:
     if value in RELEASE_REASONS:
         return Reason(value)
     return _SCALE_DOWN_REASONS.get(claim.spec.request.call, Reason.DELETED_BY_HAND)
-
-
-def is_released_by_user(claim: NodeClaim) -> bool:
-    """Return whether a user has unclaimed or deleted the claim. No grace period follows, and it is not restored."""
-    return claim.deleting and end_reason(claim) in {Reason.UNCLAIMED, Reason.DELETED_BY_HAND}
 
 
 def is_deleted_by_user(claim: NodeClaim) -> bool:

@@ -1,8 +1,8 @@
 """The `power test` command, which tests a machine's power cycle before Cluster Autoscaler relies on it.
 
-The test powers the machine on and off only by creating and deleting claims, so all safety checks for the machine and
-its pods apply. An annotation with an expiry time reserves the slot during the test. If the command cannot finish, for
-example because the user's computer suspends, the operator restores the machine's original state after an hour.
+The test only sets an annotation, which requests the machine or overrules its requests. All safety checks for the
+machine and its pods therefore apply. If the command cannot finish, for example because the user's computer suspends,
+the annotation expires after an hour, and the machine returns to its previous state.
 """
 
 from __future__ import annotations
@@ -17,12 +17,11 @@ import typer
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason, SlotCondition
-from homelab_autoscaler.actions.lookup import find_closed_schedule, get_max_provision_time
+from homelab_autoscaler.actions.lookup import find_closed_schedule
 from homelab_autoscaler.claim.availability import AvailabilityInput
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, SOURCES, awaits_power_test
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON
+from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.cli.program import for_terminal
@@ -30,8 +29,6 @@ from homelab_autoscaler.doctor.power_cycle import (
     PowerCycleStep,
     power_cycle_blockers,
     recommendations,
-    restorable_claim,
-    runs_without_claim,
     shutdown_steps,
     startup_steps,
 )
@@ -50,11 +47,11 @@ from homelab_autoscaler.slot.power_test import (
     passed_test_annotation,
 )
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
-from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.settings import Settings
@@ -90,7 +87,6 @@ class PowerCycleRunner:
         self._client = client
         self._clock = clock
         self._settings = settings
-        self._claims = ClaimFactory(client, clock, settings)
         self._slot = slot
         self._deadline = clock.now() + MAX_POWER_CYCLE_TEST_DURATION
         self._printed: set[str] = set()  # Steps and conditions.
@@ -115,46 +111,28 @@ class PowerCycleRunner:
             self._check_stays_off()
         slot_state = self._check_preconditions(confirmed=confirmed)  # The probe took a while.
         self._print_node_retention()
-        # There are two sequences:
-        # - The machine is running: release its claim and wait until it is off. Then expire the annotation, which makes
-        #   the operator re-create the claim, and measure that boot.
-        # - The machine is off (`source` is None): create a claim and measure the boot. Then release the claim
-        #   and wait until the machine is off.
-        original_claim = restorable_claim(slot_state)
-        source = original_claim.spec.request.call if original_claim else None
-        source = ADOPTION.call if runs_without_claim(slot_state) else source
-        request = original_claim or find_claim_to_renew(slot_state.slot, slot_state.claims)
-        request = request or find_interrupted_claim(slot_state.slot, slot_state.claims)
-        annotation = PowerTest(
-            until=self._deadline,
-            previous_claim_source=source,
-            started_by=socket.gethostname(),
-            untested=request is not None and awaits_power_test(request),
-            ignores_logins=ignores_logins,
+        was_running = slot_state.observation.is_running
+        test = PowerTest(
+            self._deadline, was_running=was_running, started_by=socket.gethostname(), ignores_logins=ignores_logins
         )
-        must_restore = source is not None or annotation.untested
+        must_boot_again = was_running
         try:
-            self._annotate_slot(annotation)
-            claim = original_claim or self._create_claim()
-            try:
-                if source and not original_claim:  # Only the release of a claim orders the power-off.
-                    self._wait_for("the machine is claimed", self._has_ready_claim)
-                boot_steps = [] if source else self._wait_until_ready(claim)
-                self._print_node_retention()  # The boot may have revealed local storage.
-            finally:
-                self._claims.release(claim, Reason.DELETED_BY_HAND)
-                if self._slot.spec.has_shutdown:
-                    action = "Powering" if self._slot.spec.probe else "Draining and powering"
-                    self._print(f"{action} off {self._slot.name}.")
-            self._wait_until_off(claim)
-            must_restore = source is not None
-        finally:
-            # The operator needs an expired annotation to restore the claim, and removes it afterwards.
-            self._annotate_slot(replace(annotation, until=self._clock.now()) if must_restore else None)
-        if source:
-            claim = self._wait_for("the operator restores the claim", self._find_claim_that_wants_machine)
+            if was_running and _live_claim(slot_state) is None:  # The shutdown is then reported on this claim.
+                self._annotate_slot(replace(test, boots=True))
+                self._wait_for("the machine is claimed", self._find_ready_claim)
+            if was_running:
+                self._power_off(test)
+            self._annotate_slot(replace(test, boots=True))
+            claim = self._wait_for("the operator claims the machine", self._find_new_claim)
             boot_steps = self._wait_until_ready(claim)
-        self._record_pass(claim)
+            must_boot_again = False
+            self._print_node_retention()  # The boot may have revealed local storage.
+            if not was_running:
+                self._power_off(test)
+            self._patch_annotations(passed_test_annotation(self._slot))
+        finally:
+            # After an expired test, the operator boots the machine and then removes the annotation.
+            self._annotate_slot(replace(test, until=self._clock.now()) if must_boot_again else None)
         boot_timeout = claim.spec.max_node_provision_time or timedelta(seconds=self._settings.boot_budget)
         self._print(f"The power test of {self._slot.name} passed.")
         if self._slot.spec.depends_on:  # The timeout does not include the wait for a host.
@@ -162,20 +140,14 @@ class PowerCycleRunner:
         for line in recommendations(boot_steps, boot_timeout, self._watts):
             self._print(line)
 
-    def _record_pass(self, claim: NodeClaim) -> None:
-        """Record the result. If the claim is from `init`, the same write makes the operator adopt the machine."""
-        annotations = passed_test_annotation(self._slot)
-        if awaits_power_test(claim):
-            annotations |= PowerTest(self._clock.now(), ADOPTION.call).to_annotation()
-        patch = MergePatch({"metadata": {"annotations": annotations}})
-        self._client.patch(Node, self._slot.name, self._slot.namespace, patch)
-
-        def has_ended() -> bool:  # Until then, the next machine of the pool cannot be tested.
-            state = self._read_slot_state()
-            return not is_under_test(state.slot) and not any(entry.is_starting_up for entry in state.claims)
-
-        if awaits_power_test(claim):
-            self._wait_for("the claim from init has ended", has_ended)
+    def _power_off(self, test: PowerTest) -> None:
+        claim = _live_claim(self._read_slot_state())
+        if claim is None:
+            raise CommandError(f"the claim of {self._slot.name} has ended during the test. Test it again.")
+        self._annotate_slot(test)
+        if self._slot.spec.has_shutdown:
+            self._print(f"{'Powering' if self._slot.spec.probe else 'Draining and powering'} off {self._slot.name}.")
+        self._wait_until_off(claim)
 
     def _check_preconditions(self, *, confirmed: bool) -> AvailabilityInput:
         """Return the slot's current state. Raise CommandError if the machine must not be tested now."""
@@ -236,26 +208,17 @@ class PowerCycleRunner:
             return active_freeze.message
         return next(power_cycle_blockers(self._client, slot_state, now, self._settings), "")
 
-    def _annotate_slot(self, annotation: PowerTest | None) -> None:
-        value = annotation.serialize() if annotation else None
-        patch = MergePatch({"metadata": {"annotations": {PowerTest.annotation: value}}})
-        self._slot = self._client.patch(Node, self._slot.name, self._slot.namespace, patch)
+    def _annotate_slot(self, test: PowerTest | None) -> None:
+        self._patch_annotations({PowerTest.annotation: test.serialize() if test else None})
 
-    def _create_claim(self) -> NodeClaim:
-        request = ClaimRequest(
-            MANUAL,
-            expires_at=self._deadline,
-            max_node_provision_time=get_max_provision_time(self._client, self._slot),
-        )
-        try:
-            return self._claims.create(self._slot, request, read_at=None)
-        except SlotUnavailableError as error:
-            raise CommandError(str(error)) from error
+    def _patch_annotations(self, annotations: Mapping[str, str | None]) -> None:
+        patch = MergePatch({"metadata": {"annotations": annotations}})
+        self._slot = self._client.patch(Node, self._slot.name, self._slot.namespace, patch)
 
     def _wait_until_ready(self, claim: NodeClaim) -> list[PowerCycleStep]:
         """Wait until the claim is ready, and return the steps of the boot with their times."""
         self._print(f"Powering on {self._slot.name} (claim {claim.name}).")
-        if awaits_power_test(claim):
+        if StoredRequests.read(self._slot).untested:
             self._print("If it stays off, press Ctrl-C before you press its power button, or the test passes wrongly.")
 
         def poll_ready() -> list[PowerCycleStep]:
@@ -391,14 +354,20 @@ class PowerCycleRunner:
         self._printed_at = self._clock.monotonic()
         self._echo(for_terminal(line))
 
-    def _has_ready_claim(self) -> bool:
-        claim = self._find_claim_that_wants_machine()
-        if claim is None:
-            raise CommandError(f"the test's claim has ended. Run `homelab-autoscaler explain {self._slot.name}`.")
-        return claim.phase is ClaimPhase.READY
+    def _find_ready_claim(self) -> NodeClaim | None:
+        claim = self._find_new_claim()
+        return claim if claim and claim.phase is ClaimPhase.READY else None
 
-    def _find_claim_that_wants_machine(self) -> NodeClaim | None:
-        return next((claim for claim in self._read_slot_state().claims if claim.wants_machine), None)
+    def _find_new_claim(self) -> NodeClaim | None:
+        """Return the live claim, or None while the test waits for it. Raise CommandError if it will not come."""
+        state, name = self._read_slot_state(), self._slot.name
+        last, earlier = state.slot.status.last_claim, self._slot.status.last_claim
+        if not is_under_test(state.slot):
+            raise CommandError(f"the test was aborted. Run `homelab-autoscaler explain {name}`.")
+        if last and last.uid != (earlier and earlier.uid) and is_failure(last.phase, last.reason):
+            raise CommandError(f"{name} did not power on ({last.reason}). Run `homelab-autoscaler explain {name}`.")
+        self._print_new_conditions(state.slot)
+        return _live_claim(state)
 
     def _read_slot_state(self) -> AvailabilityInput:
         """Read the slot, its claims, its Jobs, its node and whether it is reclaimed from the API server."""
@@ -414,6 +383,10 @@ class PowerCycleRunner:
         )
 
 
+def _live_claim(slot_state: AvailabilityInput) -> NodeClaim | None:
+    return next((claim for claim in slot_state.claims if claim.wants_machine), None)
+
+
 def _current_claim(slot_state: AvailabilityInput, claim: NodeClaim) -> NodeClaim | None:
     return next((current for current in slot_state.claims if current.uid == claim.uid), None)
 
@@ -422,11 +395,11 @@ def _has_booted_on_request(slot_state: AvailabilityInput) -> bool:
     """Return whether the current or last claim booted the machine. Adopting a running machine does not count."""
     if has_passed_test(slot_state.slot):
         return True
-    if any(map(awaits_power_test, slot_state.claims)):
+    if StoredRequests.read(slot_state.slot).untested:
         return False
     if any(claim.status.power_requested_at and claim.status.ready_at for claim in slot_state.claims):
         return True
     last_claim = slot_state.slot.status.last_claim
     if last_claim is None or not last_claim.reached_ready or last_claim.reason is Reason.SUPERSEDED:
         return False
-    return last_claim.call is None or not SOURCES[last_claim.call].machine_already_running
+    return last_claim.call not in {ADOPTION.call, MANUAL_POWER_ON.call}

@@ -8,26 +8,25 @@ from typing import TYPE_CHECKING, Final
 
 import typer
 
-from homelab_autoscaler.actions import pool_claims, script_claims
-from homelab_autoscaler.actions.errors import ActionError, ClosedWindowError
-from homelab_autoscaler.actions.lookup import list_slot_schedules
+from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.actions.freezes import frozen_pool_warning
+from homelab_autoscaler.actions.script_claims import ScriptRequest
 from homelab_autoscaler.cli import child_process
 from homelab_autoscaler.cli.connection import is_temporary
 from homelab_autoscaler.cli.errors import CommandError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.program import for_terminal
-from homelab_autoscaler.cli.wait import POLL_INTERVAL, actor_for, is_ready, machine_goal
+from homelab_autoscaler.cli.wait import POLL_INTERVAL, Goal, actor_for, ready_goal
 from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.stop import StopSignal
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from homelab_api.meta import KubeObject
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.cli.cluster import Cluster
-    from homelab_autoscaler.views.machine import MachineObjects
 
 CHECK_INTERVAL: Final = 5.0
 """Seconds between the checks of a claim while the command runs."""
@@ -36,51 +35,45 @@ CHECK_INTERVAL: Final = 5.0
 class ScriptClaim:
     """A command's request for one machine."""
 
-    def __init__(self, cluster: Cluster, slot: Node, *, force: bool) -> None:
+    def __init__(self, cluster: Cluster, slot: Node) -> None:
         self.slot = slot
-        self._cluster, self._actor, self._force = cluster, actor_for(cluster), force
-        self._claim: KubeObject | None = None
+        self._cluster, self._request = cluster, ScriptRequest(actor_for(cluster), slot)
+        self._goal: Goal | None = None
         self._failures = 0
 
     def request(self) -> str | None:
-        """Create or extend the claim. Return what the command is waiting for, or None if the machine is ready.
+        """Create or renew the request. Return what the command is waiting for, or None if the machine is ready.
 
         Raises:
             ActionError: The machine cannot be claimed.
-            CommandError: The claim has ended.
+            CommandError: Its boot has failed.
             ApiError: A request failed.
         """
-        actor, slot, is_first = self._actor, self.slot, self._claim is None
-        outcome = script_claims.keep_on(actor, slot, force=self._force, may_power_on=is_first)
-        self._claim = outcome.written or self._claim
-        if is_first and outcome.written:
-            schedules = [] if self._force else list_slot_schedules(actor.client, slot)
-            for message in (*outcome.warnings, pool_claims.window_end_warning(actor, slot, schedules, None)):
-                warn(message)
-        snapshot = read_pool_snapshot(actor.client, slot.namespace, actor.clock)
-        return machine_goal(slot, "ready", self._is_ready).progress(snapshot)
-
-    def _is_ready(self, machine: MachineObjects) -> bool:
-        current, ours = machine.claim, self._claim
-        if ours is None or (current is not None and current.wants_machine and current.uid != ours.uid):
-            return False  # The next request follows the new claim.
-        return is_ready(self._cluster, ours, machine)
+        cluster, slot = self._cluster, self._request.renew()
+        if self._goal is None:
+            self._goal = ready_goal(cluster, slot)
+            warn(frozen_pool_warning(actor_for(cluster), slot))
+        return self._goal.progress(read_pool_snapshot(cluster.client, slot.namespace, cluster.clock))
 
     def extend(self) -> None:
-        """Extend the claim while the command runs. Warn once if that keeps failing."""
-        name = self.slot.name
+        """Renew the request while the command runs. Warn once if that keeps failing."""
+        name, problem = self.slot.name, ""
         try:
-            outcome = script_claims.keep_on(self._actor, self.slot, force=self._force, may_power_on=False)
-            problem = "" if outcome.written else "it has ended"
+            self._request.renew()
         except (ActionError, ApiError) as error:
             problem = str(error).rstrip(".")
         had_warned = self._failures > 1
         self._failures = self._failures + 1 if problem else 0
         with suppress(OSError):  # The command may outlive its terminal.
-            if self._failures > 1 and not had_warned:  # A single failure can be a conflict with another script.
+            if self._failures > 1 and not had_warned:
                 warn(f"cannot extend the claim of {name}: {problem}. The command continues, but {name} may power off.")
             elif had_warned and not problem:
                 typer.echo(f"{name} is claimed again", err=True)
+
+    def finish(self) -> None:
+        """End the request. If that fails, it expires."""
+        with suppress(ActionError, ApiError), time_limit(self._cluster.clock, CHECK_INTERVAL):
+            self._request.finish()
 
 
 def wait_until_ready(cluster: Cluster, requests: Sequence[ScriptClaim], timeout: float) -> None:
@@ -97,8 +90,7 @@ def wait_until_ready(cluster: Cluster, requests: Sequence[ScriptClaim], timeout:
             try:
                 progress = request.request()
             except (ActionError, CommandError) as error:
-                hint = " Use --force to claim it anyway." if isinstance(error, ClosedWindowError) else ""
-                raise CommandError(f"{failure}: {error}{hint}") from error
+                raise CommandError(f"{failure}: {error}") from error
             except ApiError as error:
                 if not is_temporary(error):
                     raise
@@ -116,19 +108,21 @@ def wait_until_ready(cluster: Cluster, requests: Sequence[ScriptClaim], timeout:
         cluster.clock.sleep(POLL_INTERVAL)
 
 
-def run(cluster: Cluster, slots: Sequence[Node], command: Sequence[str], timeout: float, *, force: bool) -> int:
+def run(cluster: Cluster, slots: Sequence[Node], command: Sequence[str], timeout: float) -> int:
     """Wake the machines, keep them on while the command runs, and return its exit code."""
-    requests, finished = [ScriptClaim(cluster, slot, force=force) for slot in slots], StopSignal()
-    wait_until_ready(cluster, requests, timeout)
+    requests, finished = [ScriptClaim(cluster, slot) for slot in slots], StopSignal()
 
     def extend_until_finished() -> None:
         while not cluster.clock.sleep(CHECK_INTERVAL, finished):
             for request in requests:
                 request.extend()
 
-    # A daemon thread, so that a request that hangs does not delay the exit.
-    threading.Thread(target=extend_until_finished, name="extend-claims", daemon=True).start()
     try:
+        wait_until_ready(cluster, requests, timeout)
+        # A daemon thread, so that a request that hangs does not delay the exit.
+        threading.Thread(target=extend_until_finished, name="extend-claims", daemon=True).start()
         return child_process.run(command)
     finally:
         finished.set()
+        for request in requests:
+            request.finish()

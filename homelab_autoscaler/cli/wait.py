@@ -7,16 +7,18 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeVar
 
 import typer
 
-from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus
+from homelab_api.conditions import find_condition
+from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, SlotCondition
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
-from homelab_autoscaler.claim.wording import describe_state, is_failure
+from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.slot_summary import summarize_slot
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -87,23 +89,27 @@ def machine_goal(slot: Node, state: str, is_reached: Callable[[MachineObjects], 
     return Goal(slot, state, progress)
 
 
-def is_ready(cluster: Cluster, awaited: KubeObject, machine: MachineObjects) -> bool:
-    """Return whether the claim's machine can accept pods.
+def ready_goal(cluster: Cluster, slot: Node) -> Goal:
+    """Return the goal that a machine can be used. `slot` is as it was when the machine was requested."""
 
-    Raises:
-        CommandError: The claim has ended.
-    """
-    current = next((candidate for candidate in machine.claims if candidate.uid == awaited.uid), None)
-    if current is not None and is_failure(current.phase, current.status.reason):
-        raise CommandError(
-            f"its claim failed ({current.status.reason}): {current.status.message.rstrip('.')}. Run "
-            f"`{cluster.command('explain', machine.slot.name)}` for details."
-        )
-    if current is not None and current.phase is ClaimPhase.FAILED:
-        raise CommandError(f"its claim {describe_state(current.phase, current.status.reason)}")
-    if current is None or not current.wants_machine:
-        raise CommandError(f'its claim "{awaited.name}" was released or has expired')
-    return current.phase is ClaimPhase.READY and machine.slot.status.display_status is DisplayStatus.READY
+    def is_reached(machine: MachineObjects) -> bool:
+        status, claim = machine.slot.status, machine.claim
+        last, earlier = status.last_claim, slot.status.last_claim
+        explain = f"Run `{cluster.command('explain', slot.name)}` for details."
+        if last and last.uid != (earlier and earlier.uid) and is_failure(last.phase, last.reason):
+            message = next((other.status.message for other in machine.claims if other.uid == last.uid), "")
+            raise CommandError(f"its claim failed ({last.reason}): {message.rstrip('.')}. {explain}")
+        if invalid := find_condition(status.conditions, SlotCondition.INVALID_SLOT):
+            raise CommandError(f"{invalid.message.rstrip('.')}. {explain}")
+        record = StoredRequests.read(machine.slot)
+        if machine.reclaim is not None and not machine.reclaim.deleting:
+            raise CommandError("it was reclaimed")
+        if not (record.on or record.scripts) or record.off:
+            raise CommandError("it was released, or its claim has expired")
+        is_ready = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
+        return is_ready and status.display_status is DisplayStatus.READY
+
+    return machine_goal(slot, "ready", is_reached)
 
 
 def wait_seconds(timeout: str | None, *, wait: bool) -> float | None:

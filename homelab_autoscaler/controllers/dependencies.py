@@ -9,6 +9,7 @@ from homelab_api import names
 from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
+from homelab_autoscaler.lifecycle.requests import RequestInput, ScheduleLookup, SourceRow
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 if TYPE_CHECKING:
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group
     from homelab_api.v2alpha1.probe import Probe, ProbeStatus
-    from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
@@ -81,7 +82,11 @@ class ControllerDependencies(Dependencies):
         settings: Settings,
         options: ControllerOptions,
         schedules: ScheduleLookup,
-        intent_rows: Sequence[IntentRow],
+        sources: Sequence[SourceRow],
     ) -> None:
-        super().__init__(manager, settings, options, schedules, intent_rows)
+        super().__init__(manager, settings, options, schedules, sources)
         self.claim_factory = ClaimFactory(self.client, self.clock, settings, self.cached.groups.get)
+
+    def request_input(self, snapshot: SlotSnapshot, *, uncached: bool = False) -> RequestInput:
+        """Return the input for finding a slot's requests. See `SourceState.uncached`."""
+        return RequestInput(snapshot, self.settings, self.operator.with_uncached_reads() if uncached else self.operator)

@@ -11,11 +11,11 @@ import structlog
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.claim.create import SlotUnavailableError
+from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
+from homelab_autoscaler.claim.sources import MAINTENANCE
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
-from homelab_autoscaler.lifecycle.intent import IntentInput
-from homelab_autoscaler.maintenance.plan import machine_to_wake, plan_wakes, wake_intent
+from homelab_autoscaler.maintenance.plan import machine_to_wake, plan_wakes, should_wake
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
@@ -47,10 +47,9 @@ class MaintenanceReconciler:
         """Create the claim, if uncached reads of the slot and of the pool's claims lead to the same decision."""
         deps = self._deps
         read_at, chosen = deps.clock.monotonic(), deps.uncached_snapshots.read(namespace, name)
-        uncached = deps.operator.with_uncached_reads()
-        request = wake_intent(IntentInput(chosen, deps.settings, uncached)).request if chosen else None
-        if chosen is None or request is None:
+        if chosen is None or chosen.group is None or not should_wake(deps.request_input(chosen, uncached=True)):
             return
+        request = NewClaim(MAINTENANCE, chosen.group.spec.max_node_provision_time)
         try:
             deps.claim_factory.create(chosen.slot, request, read_at=read_at)
         except SlotUnavailableError as error:

@@ -103,8 +103,9 @@ class EventMappers:
         return [Request(job.namespace, slot)] if slot else []
 
     def slot_of_job_or_probe(self, job: Job) -> list[Request]:
-        """Map a lifecycle Job, a probe or an activity check to its slot."""
-        keys = slot_of_probe(job) or slot_of_probe(job, names.JOB_TYPE_ACTIVITY)
+        """Map a lifecycle Job, a probe, an activity check or a wake to its slot."""
+        job_types = (names.JOB_TYPE_PROBE, names.JOB_TYPE_ACTIVITY, names.JOB_TYPE_WAKE)
+        keys = [key for job_type in job_types for key in slot_of_probe(job, job_type)]
         probed = [Request(*key.split("/")) for key in keys]  # A key is `<namespace>/<name>`.
         return probed or self.slot_of_job(job)
 

@@ -7,28 +7,19 @@ from typing import TYPE_CHECKING, NamedTuple
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers import (
-    group,
-    job_monitor,
-    maintenance,
-    node_memory,
-    observation,
-    power_cycle,
-    probe,
-    ups,
-)
+from homelab_autoscaler.controllers import group, job_monitor, maintenance, node_memory, observation, probe, ups
 from homelab_autoscaler.controllers.claim import controller as claim_controller
 from homelab_autoscaler.controllers.demand import idle, rollout, wake
-from homelab_autoscaler.controllers.demand.intent import DemandIntent
+from homelab_autoscaler.controllers.demand.requests import PodRequests
 from homelab_autoscaler.controllers.demand.workloads import Workloads
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
-from homelab_autoscaler.controllers.intents import intent_table
 from homelab_autoscaler.controllers.reclaim import agent as reclaim_agent
 from homelab_autoscaler.controllers.reclaim import controller as reclaim_controller
 from homelab_autoscaler.controllers.reclaim import request as reclaim_request
 from homelab_autoscaler.controllers.schedule import controller as schedule_controller
 from homelab_autoscaler.controllers.schedule import shipped as shipped_schedules
 from homelab_autoscaler.controllers.slot import controller as slot_controller
+from homelab_autoscaler.controllers.sources import source_table
 from homelab_autoscaler.controllers.transforms import trim_job, trim_node
 from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN, lan_of_node
 from homelab_autoscaler.lifecycle.node.identity import (
@@ -76,9 +67,9 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     """Register all informers and controllers with the manager."""
     register_informers(manager.cache, options.namespace, options.schedule_namespace)
     schedule_states, calls = ScheduleStateCache(), options.autoscaler_calls
-    demand = DemandIntent(Workloads(manager, settings.retry_interval), options.wake_trigger)
-    intent_rows = intent_table(schedule_states, demand, calls.is_connected if calls else lambda _: False)
-    deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), intent_rows)
+    demand = PodRequests(Workloads(manager, settings.retry_interval), options.wake_trigger)
+    sources = source_table(schedule_states, demand, calls.is_connected if calls else lambda _: False)
+    deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), sources)
     deps.operator.mounts = demand.mounts
     node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
     agent_config = AgentConfigWriter(deps.client, node_writer, options.agent_namespace, options.namespace)
@@ -102,7 +93,6 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     reclaim_controller.setup(manager, deps, ejector)
     reclaim_request.setup(manager, deps, ejector)
     nodes_without_agent = reclaim_agent.setup(manager, deps, agent_config)
-    power_cycle.setup(manager, deps)
     return Controllers(deps, nodes_without_agent)
 
 

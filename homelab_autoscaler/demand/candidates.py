@@ -11,35 +11,34 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, PowerState
 from homelab_autoscaler.claim.attempts import creation_backoff
 from homelab_autoscaler.claim.availability import (
-    IGNORED_IN_HANDOVER,
+    IGNORED_WHILE_RUNNING,
     ObstacleKind,
     find_obstacles,
-    is_ready_for_handover,
+    is_running_and_free,
 )
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.ranking import slot_rank
-from homelab_autoscaler.claim.sources import may_power_on
-from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.sources import wakes_machine
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.idle_claims import should_wake_claimed_machine
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
-from homelab_autoscaler.demand.usage import is_workload
 from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusable_reason
+from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
-from homelab_autoscaler.slot.ignored_pods import is_ignored
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Collection
     from datetime import datetime
 
     from homelab_api.core import CoreNode
@@ -47,7 +46,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.claim.availability import AvailabilityInput
     from homelab_autoscaler.claim.ranking import SlotRank
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.settings import Settings
 
 _ALREADY_ON: Final = Rejection(
@@ -67,6 +65,8 @@ _BLOCKERS: Final = frozenset(
 )
 _POWER_ON_OBSTACLES: Final = frozenset({ObstacleKind.EXHAUSTED, ObstacleKind.KUBELET_ALIVE})
 """These only prevent a power-on, which a running machine does not need."""
+_NODE_STARTUP_WAIT: Final = timedelta(minutes=5)
+"""A node that has just come up is NotReady at first."""
 _FAILED_BOOT_COST: Final = Decimal(10**9)
 """Added to the cost of a machine whose last boot has just failed, so that the other machines are tried first."""
 
@@ -76,7 +76,6 @@ class Candidate:
     """A slot and its state. `claim` requests its machine, and `obstacle` is why it cannot be claimed.
 
     `shutdown` is the shutdown that has to end first. The machine is ranked as if it were off already.
-    `needs_new_startup` means that the machine has to be woken although it has a claim.
     """
 
     slot: Node
@@ -85,7 +84,6 @@ class Candidate:
     obstacle: Rejection | None
     rank: SlotRank
     shutdown: ShutdownWait | None
-    needs_new_startup: bool
 
 
 class Candidates:
@@ -106,34 +104,18 @@ class Candidates:
         if key_of(slot) not in self._candidates:
             inputs = self._view.availability(slot)
             assert inputs.group is not None  # The slot was found through its Group.
-            is_running = is_running or is_ready_for_handover(inputs) or self._is_returned(inputs)
-            is_empty = all(pod.state.phase == "Pending" for pod in self.workloads_on(slot))
-            needs_new_startup = should_wake_claimed_machine(
-                Takeover(slot, inputs.claims), inputs.group, inputs.node, is_empty=is_empty
-            )
-            ignored = IGNORED_IN_HANDOVER if is_running or needs_new_startup else frozenset()
+            is_running = is_running or is_running_and_free(inputs) or self._is_returned(inputs)
+            claim = next((claim for claim in inputs.claims if claim.wants_machine), None)
+            ignored = IGNORED_WHILE_RUNNING if is_running or claim else frozenset()
             rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
             if shutdown := self._find_shutdown(inputs, ignored):
                 is_running, ignored = False, ENDED_BY_SHUTDOWN
                 rank = rank._replace(must_wait=False, must_boot=True, last_used=self._now)
             obstacle: Rejection | None = _NOT_ON_DEMAND
             if inputs.group.spec.wake_on_demand is not None:
-                obstacle = self.find_obstacle(inputs, inputs.group, ignored, is_running=is_running)
-            self._candidates[key_of(slot)] = Candidate(
-                slot,
-                inputs.group,
-                claim=next((claim for claim in inputs.claims if claim.wants_machine), None),
-                obstacle=obstacle,
-                rank=rank,
-                shutdown=shutdown,
-                needs_new_startup=needs_new_startup,
-            )
+                obstacle = self.find_obstacle(inputs, inputs.group, ignored, is_running=is_running or bool(claim))
+            self._candidates[key_of(slot)] = Candidate(slot, inputs.group, claim, obstacle, rank, shutdown)
         return self._candidates[key_of(slot)]
-
-    def workloads_on(self, slot: Node) -> Iterator[PodSummary]:
-        """Yield the pods that run or are about to run on the machine, except those that its pool ignores."""
-        pods, group = filter(is_workload, self._view.pods_on(slot.spec.kubernetes_node_name)), self._view.group_of(slot)
-        return (pod for pod in pods if not (pod.ended or pod.deleting or is_ignored(pod, group)))
 
     def preference(self, entry: Candidate) -> tuple[bool, bool, SlotRank]:
         """Return the sort key that decides between equally good machines.
@@ -153,14 +135,21 @@ class Candidates:
         if claim.phase is not ClaimPhase.READY:
             return self._why_not_ready_soon(entry, claim, node)
         if observed_power(node) is not PowerState.ON:
-            return entry.obstacle if entry.needs_new_startup else _unavailable("is not responding")
+            return self.why_not_woken(entry, claim)
         until = settled_at(self._view, claim, self._settings, self._now)
         self.recheck(until)
         return None if until is not None and self._now < until else _ALREADY_ON
 
+    def why_not_woken(self, entry: Candidate, claim: NodeClaim) -> Rejection | None:
+        """Return why a pod cannot expect the machine of a ready claim to come back, or None."""
+        inputs = self._view.availability(entry.slot)
+        if not can_be_woken(self._view, entry.slot, claim, self._now):
+            return _unavailable("is not responding")
+        return self._find_blocker(inputs, entry.group) or (None if entry.group.spec.wake_on_demand else _NOT_ON_DEMAND)
+
     def _why_not_ready_soon(self, entry: Candidate, claim: NodeClaim, node: CoreNode | None) -> Rejection | None:
         """Return why a pending or booting claim is not expected to become ready soon, or None."""
-        if not may_power_on(claim):
+        if not wakes_machine(claim) and observed_power(node) is PowerState.OFF:
             return _unavailable("is waiting to be powered on manually")
         if (record := ShutdownRecord.read(entry.slot)).is_old_boot(node) and record.ended_at is not None:
             seconds = self._settings.power_off_wait + self._settings.heartbeat_timeout
@@ -213,7 +202,11 @@ class Candidates:
         slot, now = inputs.slot, self._now
         if group.deleting:
             return _unavailable("is in a pool that is being deleted")
-        if blocker := self._find_blocker(inputs, group):
+        blocker = self._find_blocker(inputs, group)
+        # A freeze does not stop the operator from taking a drain back.
+        if blocker and not (
+            blocker.cause is RejectionCause.FROZEN and is_running and TakeBack(slot, inputs.claims).is_possible
+        ):
             return blocker
         for obstacle in find_obstacles(inputs, now, self._settings):
             if obstacle.kind not in ignored and not (is_running and obstacle.kind in _POWER_ON_OBSTACLES):
@@ -253,3 +246,12 @@ class Candidates:
 
 def _unavailable(message: str) -> Rejection:
     return Rejection(RejectionCause.UNAVAILABLE, message)
+
+
+def can_be_woken(view: ClusterView, slot: Node, claim: NodeClaim, now: datetime) -> bool:
+    """Return whether a ready claim's machine is down, or has just come back, and its startup can be repeated."""
+    node, observed_off = view.node_of(slot), claim.condition(ClaimCondition.MACHINE_OBSERVED_OFF)
+    if observed_off is None or not has_harmless_startup(slot) or observe(slot, node).power is PowerState.ON:
+        return False
+    is_recent = abs(now - (observed_off.last_transition_time or now)) < _NODE_STARTUP_WAIT
+    return (observed_off.status == "True" or is_recent) and not (node and has_lasting_cordon(node))

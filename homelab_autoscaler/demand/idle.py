@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import cache
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
@@ -16,23 +17,35 @@ from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.nodeclaim import StrayPod
-from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
-from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.deadlines import MAX_RECOVERY_WAIT, boot_window, heartbeat_lost_at
+from homelab_autoscaler.claim.deadlines import heartbeat_lost_at
 from homelab_autoscaler.claim.ranking import hourly_rate
-from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.claim.takeover import Stage
+from homelab_autoscaler.claim.sources import (
+    IDLE_TIMEOUT_ENDED,
+    WAKE_ON_DEMAND,
+    has_idle_timeout_ended,
+)
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import template_key, templates_of
+from homelab_autoscaler.demand.candidates import can_be_woken
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, NOT_NEEDED, idle_timeout, is_candidate
-from homelab_autoscaler.demand.plan import WakePlanner
+from homelab_autoscaler.demand.idle_claims import (
+    AWAITS_ACTIVITY_CHECK,
+    NOT_NEEDED,
+    has_other_requests,
+    idle_timeout,
+    is_candidate,
+    is_for_pods,
+    is_watched,
+    release_due_at,
+)
+from homelab_autoscaler.demand.plan import WakePlanner, min_size_request
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
-from homelab_autoscaler.demand.usage import is_lasting, is_workload
-from homelab_autoscaler.lifecycle import activity, power_on
-from homelab_autoscaler.lifecycle.intent import Intent, Release
-from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.demand.usage import BlockingPod, is_lasting, is_workload
+from homelab_autoscaler.lifecycle import activity
+from homelab_autoscaler.lifecycle.hosts import claim_created_for
+from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
+from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.freeze import find_active_freeze
@@ -51,14 +64,15 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.machine_needs import MachineNeeds
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-    from homelab_autoscaler.demand.usage import BlockingPod, Usage
-    from homelab_autoscaler.lifecycle.intent import IntentInput
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.demand.usage import Usage
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection
 
 RELEASE_BLOCKED: Final = "ReleaseBlocked"
 NEEDED_BY_PODS: Final = "NeededByPods"
+KEPT_ON_BY_PODS: Final = "KeptOnByPods"
+"""Like `NEEDED_BY_PODS`, but none of the pods may wake the machine."""
+ENDED: Final = new_condition(ClaimCondition.IDLE, True, IDLE_TIMEOUT_ENDED, "no pod needs the machine")
 WAITING_FOR_FEATURES: Final = "WaitingForFeatures"
 PODS_UNKNOWN: Final = new_condition(
     ClaimCondition.IDLE, False, "PodsUnknown", "the operator cannot read the pods. See the conditions of the Group"
@@ -66,8 +80,6 @@ PODS_UNKNOWN: Final = new_condition(
 _MAX_LISTED_PODS: Final = 3
 _EARLIER_RELEASE_TIMEOUT: Final = timedelta(minutes=5)
 """How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
-_REPLACEMENT_DELAY: Final = timedelta(seconds=30)
-"""Until a Job has replaced a pod that failed because of a reboot."""
 _ASLEEP_AFTER: Final = timedelta(minutes=2)
 _CORDON_TIMEOUT: Final = timedelta(hours=24)
 """The minimum idle timeout of a node that a user or another controller has cordoned, for example to upgrade it."""
@@ -75,7 +87,7 @@ _CORDON_TIMEOUT: Final = timedelta(hours=24)
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A ready claim that wake on demand releases once its machine is idle.
+    """A ready claim whose machine pods need, or whose idle timeout is running.
 
     Attributes:
         slot: The claim's slot.
@@ -85,6 +97,7 @@ class Candidate:
         blocking_pods: The pods that need the machine.
         awaited_tasks: The pods, such as those of small Jobs, that have to end first but do not restart the timeout.
         idle_since: The start of the idle timeout. It has no meaning while `blocking_pods` is not empty.
+        wakes: Whether one of `blocking_pods` may wake the machine.
         blocker: What else keeps the machine on, or "".
         blocked_until: When the passing of time may end that, or None.
         is_upcoming: Whether the blocker is a wait for devices or labels, during which the idle timeout does not run.
@@ -98,6 +111,7 @@ class Candidate:
     blocking_pods: Sequence[BlockingPod]
     awaited_tasks: Sequence[BlockingPod]
     idle_since: datetime
+    wakes: bool = True
     blocker: str = ""
     blocked_until: datetime | None = None
     is_upcoming: bool = False
@@ -120,12 +134,15 @@ class Candidate:
         return not (self.blocking_pods or self.awaited_tasks or self.blocker)
 
     def is_due(self, now: datetime) -> bool:
-        """Return whether the claim is to be released now."""
+        """Return whether the idle timeout ends now."""
         return self.is_free and now >= self.due_at and not self.awaits_check
 
-    def release(self, now: datetime) -> Release | None:
-        """Return the release, if at most the idle timeout delays it."""
-        return Release(Reason.IDLE, is_delayed=not self.is_due(now)) if self.is_free else None
+    @property
+    def has_ended(self) -> bool:
+        """Whether the end of the idle timeout is stored, and no pod has needed the machine since."""
+        stored = self.claim.condition(ClaimCondition.IDLE)
+        is_same_timeout = stored is not None and stored.last_transition_time == self.idle_since
+        return has_idle_timeout_ended(self.claim) and is_same_timeout and not self.blocking_pods
 
     def stray_pod(self, now: datetime) -> StrayPod | None:
         """Return the claim's `status.strayPod`."""
@@ -141,7 +158,8 @@ class Candidate:
     def condition(self) -> Condition:
         """The claim's `Idle` condition, without its transition time."""
         if self.blocking_pods:
-            return needed_by(self.blocking_pods)
+            reason = NEEDED_BY_PODS if self.wakes else KEPT_ON_BY_PODS
+            return new_condition(ClaimCondition.IDLE, False, reason, _describe(self.blocking_pods))
         if self.is_upcoming:
             return new_condition(ClaimCondition.IDLE, False, WAITING_FOR_FEATURES, self.blocker)
         if self.blocker:
@@ -157,73 +175,16 @@ class Candidate:
         return new_condition(ClaimCondition.IDLE, True, NOT_NEEDED, message)
 
 
-def needed_by(blocking_pods: Sequence[BlockingPod]) -> Condition:
-    """Return the `Idle` condition of a claim whose machine these pods need."""
-    return new_condition(ClaimCondition.IDLE, False, NEEDED_BY_PODS, _describe(blocking_pods))
-
-
 def _describe(blocking_pods: Sequence[BlockingPod]) -> str:
     # Without a count, and with the oldest pods first, the message rarely changes while pods come and go.
     more = " More pods need the machine." if len(blocking_pods) > _MAX_LISTED_PODS else ""
     return " ".join(entry.describe() for entry in blocking_pods[:_MAX_LISTED_PODS]) + more
 
 
-def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether a pod that needs the machine keeps it on, although no claim requests it any more."""
-    claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
-    may_be_deleted = snapshot.power_on_record is not None and snapshot.power_on_record.had_pending_claim
-    is_offered = not may_be_deleted and snapshot.takeover.allows()
-    may_hand_over = (claim is not None and claim.active) or is_left_on_by_expiry(snapshot) or is_offered
-    if not (may_hand_over or snapshot.unclaimed_since_resume) or group is None or node is None:
-        return False
-    if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):
-        return False
-    if not snapshot.is_usable and not has_time_to_recover(snapshot, settings):
-        return False
-    return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
-
-
-def is_left_on_by_expiry(snapshot: SlotSnapshot) -> bool:
-    """Return whether the last claim expired in the past day without becoming ready, and no shutdown has followed.
-
-    A claim without a finalizer completes as soon as it expires, so it cannot stay active until the handover.
-    """
-    last = snapshot.slot.status.last_claim
-    for claim in snapshot.claims:  # The slot's status may not show the last claim yet.
-        last = summarize_claim(claim, last) if needs_summary(claim, last) else last
-    if last is None or last.reason is not Reason.EXPIRED or last.reached_ready or last.finished_at is None:
-        return False
-    is_recent = abs(snapshot.now - last.finished_at) < MAX_RECOVERY_WAIT
-    return is_recent and snapshot.takeover.stage is not Stage.MAYBE_SENT
-
-
-def has_time_to_recover(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether the shutdown still waits for an unusable Node: for a day, or one boot window without a kubelet."""
-    claim = snapshot.owning_claim
-    if not (claim and claim.active) and not is_left_on_by_expiry(snapshot):
-        return False
-    if claim is None:
-        return snapshot.is_running  # Without a kubelet, an unclaimed machine gets no shutdown.
-    if snapshot.takeover.stage is Stage.MAYBE_SENT:
-        return False
-    released_at = claim.metadata.deletion_timestamp
-    if released_at is not None and snapshot.now >= released_at + MAX_RECOVERY_WAIT:
-        return False
-    return snapshot.was_running_within(boot_window(claim, snapshot.slot, settings))
-
-
-def pod_successor(snapshot: SlotSnapshot, requester: str) -> ClaimRequest | None:
-    """Return the claim for the pod that needs the machine, or None for "". That pod would otherwise wake it again."""
-    timeout = snapshot.group.spec.max_node_provision_time if snapshot.group else None
-    # A claim stays pending on an unusable Node. A pending claim has no idle timeout, and would undo a user's shutdown.
-    waits = snapshot.node is not None and not snapshot.is_usable
-    return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester, waits_for_node=waits) if requester else None
-
-
 def stored_need(claim: NodeClaim | None) -> str:
     """Return which pods need the claim's machine according to its `Idle` condition, or "" if none does."""
     idle = claim.condition(ClaimCondition.IDLE) if claim else None
-    return sanitize_message(idle.message) if idle is not None and idle.reason == NEEDED_BY_PODS else ""
+    return sanitize_message(idle.message) if idle and idle.reason in {NEEDED_BY_PODS, KEPT_ON_BY_PODS} else ""
 
 
 def stored_needing_pod(claim: NodeClaim) -> str:
@@ -231,11 +192,28 @@ def stored_needing_pod(claim: NodeClaim) -> str:
     return stored_need(claim).removeprefix("Pod ").partition(" ")[0]
 
 
-def demand_intent_from_status(inputs: IntentInput) -> Intent:
-    """Keep a machine on for the pods that its claim's status lists. Outside the operator, the pods are not known."""
-    snapshot = inputs.snapshot
-    need = stored_need(snapshot.owning_claim) if stays_on_for_pods(snapshot, inputs.settings) else ""
-    return Intent(successor=pod_successor(snapshot, need))
+def pod_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Request the machine for its pods and for the idle timeout after them, as the claim's `Idle` condition shows."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.live_claim
+    if claim is None or not is_for_pods(claim) or has_idle_timeout_ended(claim):
+        return
+    idle = claim.condition(ClaimCondition.IDLE)
+    if claim.is_starting_up:
+        if claim_created_for(inputs, WAKE_ON_DEMAND):
+            yield MachineRequest(WAKE_ON_DEMAND, claim.spec.requested_by or "")
+    elif idle and stored_need(claim):
+        # A foreign cordon suggests that a machine is down for repairs, and no pod could use it anyway.
+        wakes = idle.reason == NEEDED_BY_PODS and not (snapshot.node and has_lasting_cordon(snapshot.node))
+        yield MachineRequest(WAKE_ON_DEMAND, f"pod {stored_needing_pod(claim)}", wakes=wakes)
+    elif idle and snapshot.group and idle.message.endswith(_describe_min_size(snapshot.group)):
+        yield min_size_request(snapshot.group)
+    else:
+        until = release_due_at(claim, snapshot.group)
+        yield MachineRequest(WAKE_ON_DEMAND, "the idle timeout", until, wakes=False, end="until the machine is idle")
+
+
+def _describe_min_size(group: Group) -> str:
+    return f"spec.minSize of pool {group.name} is {group.spec.min_size}"
 
 
 def plan_releases(
@@ -250,17 +228,25 @@ def plan_releases(
         seen_pods: Pods that have run since the last plan. Those that are gone and needed the machine restart its timer.
     """
     view, now, seen_pods = usage.view, usage.now, list(seen_pods)
-    candidates, needs = [], WakePlanner(view, usage.trigger, settings, now).needs
+    planner = WakePlanner(view, usage.trigger, settings, now)
+    candidates, needs, waiting = [], planner.needs, cache(lambda: planner.plan().waiting)
     for slot in view.all(Node):
         group = view.group_of(slot)
         for claim in view.claims_of(slot):
-            if group is not None and not slot.deleting and is_candidate(claim, group):
+            if group is not None and not slot.deleting and is_watched(claim, group):
                 pods, since = usage.pods_to_evict(slot), _idle_since(usage, slot, claim, seen_pods)
                 evicted = [pod for pod in pods if not is_instance_manager(pod)]
                 blocking, tasks = _split_blocking_pods(usage, slot, claim, pods)
                 since = max([since, *_ends_of_needs(needs, slot, seen_pods, now)])
-                candidates.append(
-                    Candidate(slot, group, claim, evicted, [*blocking, *needs.blocking_pods(slot)], tasks, since)
+                if can_be_woken(view, slot, claim, now):
+                    blocking += [BlockingPod(pod, "waits for the machine", "") for pod, c in waiting() if c is claim]
+                wakes = bool(blocking) or any(not n.why_no_wake and needs.is_current(n) for n in needs.of_slot(slot))
+                blocking += [
+                    entry for entry in needs.blocking_pods(slot) if all(entry.pod is not b.pod for b in blocking)
+                ]
+                candidate = Candidate(slot, group, claim, evicted, blocking, tasks, since, wakes)
+                candidates += (
+                    [candidate] if blocking or (is_candidate(claim, group) and not candidate.has_ended) else []
                 )
     # The last ones stay on for `minSize`: the cheapest, and then the oldest. A wasted boot must not replace them.
     candidates.sort(key=lambda entry: (hourly_rate(entry.slot), entry.claim.status.ready_at or now, key_of(entry.slot)))
@@ -272,6 +258,9 @@ def plan_releases(
     )
     plan = []
     for candidate in candidates:
+        if has_other_requests(candidate.claim):  # No release follows, so only pods delay the end of the timeout.
+            plan.append(candidate)
+            continue
         pool = candidate.group.namespace, candidate.group.name
         blockers = _find_blockers(view, candidate, sizes[pool], protection, now)
         if candidate.is_free:
@@ -302,25 +291,6 @@ def _activity_wait(view: ClusterView, candidate: Candidate, now: datetime) -> Co
     record = PowerOnRecord.read(candidate.slot)
     is_owners = record is not None and record.state is PowerOnState.BY_OWNER  # A reclaim follows, not a power-off.
     return None if is_owners else activity.find_wait(candidate.slot, now)
-
-
-def is_only_idle(usage: Usage, candidate: Candidate, inputs: IntentInput) -> bool:
-    """Return whether only the idle timeout requests a machine that has just booted. A freeze requests nothing."""
-    view, node, freeze = usage.view, inputs.snapshot.node, inputs.snapshot.freeze
-    if node is None or candidate.blocking_pods or candidate.awaited_tasks:
-        return False
-    size = sum(is_lasting(claim, usage.now) for claim in inputs.operator.pool_claims(candidate.slot))
-    blockers = _find_blockers(view, candidate, size, inputs.operator.protection, usage.now)
-    if any(freeze is None or message != freeze.message for message, _ in blockers):
-        return False
-    has_failed_task = any(pod.is_task and pod.state.phase == "Failed" for pod in view.pods_on(node.name))
-    if has_failed_task and usage.now - candidate.idle_since < _REPLACEMENT_DELAY:
-        return False
-    # A reboot may have ended the machine's pods. Their replacements are pending until Kubernetes removes its taints.
-    taints = [taint for taint in node.spec.taints if not taint.key.startswith("node.kubernetes.io/")]
-    node = node.model_copy(update={"spec": node.spec.model_copy(update={"taints": taints})})
-    room = view.rooms_of([node], view.pods_on(node.name))[node.name]
-    return all(why_unfit(view.needs_of(pod), room) for pod in _unschedulable_pods(view, candidate.group))
 
 
 def _unschedulable_pods(view: ClusterView, group: Group) -> Iterator[PodSummary]:
@@ -389,7 +359,7 @@ def _find_blockers(
     if node is not None and has_foreign_cordon(node) and now < (until := candidate.idle_since + _CORDON_TIMEOUT):
         yield f"node {name} is cordoned, so it is not released before {format_time(until)}", until
     if name and pool_size <= group.spec.min_size:
-        yield f"spec.minSize of pool {group.name} is {group.spec.min_size}", None
+        yield _describe_min_size(group), None
 
 
 def _frequent_boots(candidate: Candidate, settings: Settings, now: datetime) -> Iterator[tuple[str, datetime]]:

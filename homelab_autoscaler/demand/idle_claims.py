@@ -4,61 +4,55 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, PowerState
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase
 from homelab_api.v2alpha1.demand import WakeOnDemand
-from homelab_autoscaler.claim.sources import ADOPTION, WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.phase import has_lasting_cordon
-from homelab_autoscaler.phase.observation import observe
+from homelab_autoscaler.claim.sources import SCALABLE, WAKE_ON_DEMAND, current_sources, source_of
 
 if TYPE_CHECKING:
     from datetime import datetime, timedelta
 
-    from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Group, NodeClaim
-    from homelab_autoscaler.claim.takeover import Takeover
 
 NOT_NEEDED: Final = "NotNeeded"
 AWAITS_ACTIVITY_CHECK: Final = "AwaitsActivityCheck"
 
 
-def is_released_when_idle(claim: NodeClaim, group: Group | None) -> bool:
-    """Return whether wake on demand ends this claim. It ends its own even after `wakeOnDemand` was removed."""
-    source = source_of(claim)
-    if group is None or not source.released_when_idle or claim.spec.unsupported_reason:
+def is_watched(claim: NodeClaim, group: Group | None) -> bool:
+    """Return whether the claim is ready, and wake on demand reports in its `Idle` condition whether pods need it.
+
+    It keeps doing so for its own claims after `wakeOnDemand` was removed.
+    """
+    if group is None or not claim.wants_machine or claim.phase is not ClaimPhase.READY or claim.spec.unsupported_reason:
         return False
-    is_standalone = claim.status.ready_at is not None and not claim.status.node_name
-    return source is WAKE_ON_DEMAND or (source is ADOPTION and is_standalone) or not group.uses_cluster_autoscaler
+    is_left_to_autoscaler = (
+        group.uses_cluster_autoscaler and claim.status.node_name and current_sources(claim) & SCALABLE
+    )
+    return is_for_pods(claim) or (group.spec.wake_on_demand is not None and not is_left_to_autoscaler)
+
+
+def is_for_pods(claim: NodeClaim) -> bool:
+    """Return whether pods have needed the machine during this claim, so that the idle timeout is a request."""
+    return source_of(claim) is WAKE_ON_DEMAND or claim.status.used_by_pods
 
 
 def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
-    """Return whether the claim is ready, and wake on demand releases it once its machine is idle."""
-    return claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
+    """Return whether the idle timeout ends a request of the claim: that of pods, an adoption or a scale-up."""
+    return is_watched(claim, group) and (is_for_pods(claim) or bool(current_sources(claim) & SCALABLE))
+
+
+def has_other_requests(claim: NodeClaim) -> bool:
+    """Return whether the claim outlasts its idle timeout."""
+    return not current_sources(claim) <= {WAKE_ON_DEMAND, *SCALABLE}
 
 
 def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
-    """Return when the claim is released according to its stored condition, or None if something keeps it."""
+    """Return when the idle timeout ends according to its stored condition, or None if something keeps it."""
     stored = claim.condition(ClaimCondition.IDLE)
     if group is None or not is_candidate(claim, group):
         return None
     if stored is None or stored.reason != NOT_NEEDED or stored.last_transition_time is None:
         return None
     return stored.last_transition_time + idle_timeout(group)
-
-
-def should_wake_claimed_machine(
-    takeover: Takeover, group: Group | None, node: CoreNode | None, *, is_empty: bool = False
-) -> bool:
-    """Return whether a request should wake a machine that still has its claim, as after a user's own shutdown.
-
-    The machine may only be disconnected, and a failed wake ends in a shutdown. So its idle timeout must be running, or
-    no pod may have started on it (`is_empty`), unless the operator may have just suspended it.
-    A foreign cordon suggests that the machine is down for repairs.
-    """
-    if takeover.claim is None or not takeover.needs_new_startup or observe(takeover.slot, node).power is PowerState.ON:
-        return False
-    has_no_pods = is_empty or takeover.slot.spec.probe is not None
-    may_wake = has_no_pods or takeover.may_have_suspended_late or release_due_at(takeover.claim, group) is not None
-    return may_wake and not (node and has_lasting_cordon(node))
 
 
 def idle_timeout(group: Group) -> timedelta:

@@ -13,9 +13,15 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, OnDrainTimeout, PowerState, Reason, WakeFor
-from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
-from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.create import NewClaim
+from homelab_autoscaler.claim.sources import (
+    WAKE_ON_DEMAND,
+    has_idle_timeout_ended,
+    is_background,
+    is_in_target,
+    source_of,
+)
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.demand.backoff import (
     backoff_rejection,
     current_record,
@@ -25,7 +31,7 @@ from homelab_autoscaler.demand.backoff import (
 from homelab_autoscaler.demand.candidates import Candidate, Candidates
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
-from homelab_autoscaler.demand.idle_claims import idle_timeout, release_due_at
+from homelab_autoscaler.demand.idle_claims import idle_timeout
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
@@ -35,6 +41,7 @@ from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCaus
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.demand.upcoming import find_feature_wait
+from homelab_autoscaler.lifecycle.requests import MachineRequest
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.ignored_pods import is_ignored
@@ -43,7 +50,7 @@ from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
     from datetime import datetime
 
     from homelab_api.v2alpha1 import NodeClaim
@@ -72,7 +79,7 @@ class Wake:
     """
 
     slot: Node
-    request: ClaimRequest
+    request: NewClaim
     pods: Sequence[PodSummary] = ()
 
 
@@ -120,11 +127,9 @@ class PodVerdict:
     machines: dict[str, Rejection] = field(default_factory=dict)
 
 
-def min_size_request(group: Group) -> ClaimRequest:
-    """Return the claim that raises a pool to its `minSize`."""
-    return ClaimRequest(
-        WAKE_ON_DEMAND, group.spec.max_node_provision_time, requested_by=f"minSize of pool {group.name}"
-    )
+def min_size_request(group: Group) -> MachineRequest:
+    """Return the request that keeps a pool at its `minSize`."""
+    return MachineRequest(WAKE_ON_DEMAND, f"minSize of pool {group.name}", end="while the pool needs the machine")
 
 
 def describe_deferred(machine: str) -> str:
@@ -192,9 +197,9 @@ class WakePlanner:
         if running_slot is not None:
             self._candidates.of(running_slot, is_running=True)
         plan, choice = WakePlan(blockers=self._choice.blockers), self._choice
-        for name, pods in (*choice.wake.items(), *self._pods_of_down_machines()):
+        for name, pods in choice.wake.items():
             entry = self._candidates.of(self._slots_by_name[name])
-            request = ClaimRequest(
+            request = NewClaim(
                 WAKE_ON_DEMAND,
                 entry.group.spec.max_node_provision_time,
                 requested_by=pods[0].requester,
@@ -249,7 +254,7 @@ class WakePlanner:
         return pod.state.unschedulable_since is None or not all(why_unfit(needs, room) for room in rooms)
 
     def _wake_needed(self, slot: Node, needs: MachineNeeds, plan: WakePlan) -> None:
-        """Wake a machine that pods name or mount. The slot controller hands over a machine that is running."""
+        """Wake a machine that pods name or mount. The slot controller claims a machine that is running."""
         current = list(filter(needs.is_current, needs.of_slot(slot)))
         if not current or any(wake.slot is slot for wake in (*plan.wakes, *plan.deferred)):
             return
@@ -262,16 +267,19 @@ class WakePlanner:
                 plan.unmet += [(pod, f"{machine} is on, but its readiness probe fails") for pod in pods]
         elif pods and (problem := self._why_not_woken(entry, plan)):
             plan.unmet += [(pod, f"{machine} {problem}") for pod in pods if not observation.is_running]
+        elif pods and entry.claim:
+            plan.waiting += [(pod, entry.claim) for pod in pods]
         elif pods:
             timeout = entry.group.spec.max_node_provision_time
-            self._add_wake(plan, entry, ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=pods[0].requester), pods)
+            self._add_wake(plan, entry, NewClaim(WAKE_ON_DEMAND, timeout, requested_by=pods[0].requester), pods)
         elif not observation.is_running:
             plan.unmet += [(need.pod, f"{machine} is not woken, because {need.why_no_wake}") for need in current]
 
     def _why_not_woken(self, entry: Candidate, plan: WakePlan) -> str:
-        if entry.claim and not entry.needs_new_startup:
-            return "is not responding"
-        limit = None if entry.slot.spec.probe or entry.claim else entry.group.spec.max_size
+        if entry.claim:
+            rejection = self._candidates.why_not_woken(entry, entry.claim)
+            return rejection.message if rejection else ""
+        limit = None if entry.slot.spec.probe else entry.group.spec.max_size
         if limit is not None and self._planned_size(entry.group, plan) >= limit:
             return "is in a pool that has reached its spec.maxSize"
         return entry.obstacle.message if entry.obstacle else ""
@@ -283,26 +291,14 @@ class WakePlanner:
             elif claim.wants_machine and claim.is_starting_up and source_of(claim) is WAKE_ON_DEMAND:
                 due_at = (claim.spec.requested_at or self._now) + idle_timeout(self._candidates.of(slot).group)
                 self._candidates.recheck(due_at)
-                plan.abandoned += [claim] if due_at <= self._now else []
+                plan.abandoned += [claim] if due_at <= self._now and not has_idle_timeout_ended(claim) else []
 
-    def _pods_of_down_machines(self) -> Iterator[tuple[str, list[PodSummary]]]:
-        """Yield each machine that has to be woken although it has a claim, with the pods that wait for it."""
-        for name, slot in self._slots_by_name.items():
-            if not Takeover(slot, self._view.claims_of(slot)).needs_new_startup:
-                continue
-            entry, placed = self._candidates.of(slot), self._choice.placed
-            pods = [e.pod for e in self._pending if placed.get(e.pod.key) == name and self._is_in_scope(e.pod)]
-            # The scheduler keeps using a Node until its heartbeat expires.
-            if entry.claim and release_due_at(entry.claim, entry.group) is None:
-                pods += self._candidates.workloads_on(slot)
-            if pods and entry.needs_new_startup and not entry.obstacle:
-                yield name, pods
-
-    def _add_wake(self, plan: WakePlan, entry: Candidate, request: ClaimRequest, pods: Sequence[PodSummary]) -> None:
+    def _add_wake(self, plan: WakePlan, entry: Candidate, request: NewClaim, pods: Sequence[PodSummary]) -> None:
         claims = self._view.claims_of(entry.slot)
-        wake, is_off = Wake(entry.slot, request.with_handover(entry.slot, claims), pods), entry.shutdown is None
+        take_back, is_off = TakeBack(entry.slot, claims), entry.shutdown is None
+        wake = Wake(entry.slot, replace(request, replaces=take_back.released_uid), pods)
         if entry.shutdown and entry.shutdown.may_boot:
-            is_off = bool(wake.request.handover_from) or not any(claim.active for claim in claims)
+            is_off = take_back.is_possible or not any(claim.active for claim in claims)
             plan.powered_off += [] if is_off else [entry.slot]
         (plan.wakes if is_off else plan.deferred).append(wake)
 
@@ -310,16 +306,15 @@ class WakePlanner:
         """Add claims up to the pool's `minSize`, or cancel the claims above it that no pod needs."""
         slots, planned = self._view.slots_of(group), {key_of(wake.slot) for wake in plan.wakes}
         minimum = 0 if group.uses_cluster_autoscaler else group.spec.min_size
-        surplus = self._planned_size(group, plan) - minimum
+        # The machine of a rollout or a maintenance wake stays on afterwards if the pool needs it.
+        background = sum(c.wants_machine and is_background(c) for slot in slots for c in self._view.claims_of(slot))
+        surplus = self._planned_size(group, plan) + background - minimum
         if surplus < 0:
             others = (self._candidates.of(slot) for slot in slots if key_of(slot) not in planned)
-            free = [e for e in others if not (e.obstacle or e.shutdown) and not (e.claim and is_in_target(e.claim))]
+            free = [entry for entry in others if not (entry.obstacle or entry.shutdown or entry.claim)]
             for entry in sorted(free, key=lambda entry: (self._candidates.cost(entry), entry.rank))[:-surplus]:
-                plan.wakes.append(
-                    Wake(
-                        entry.slot, min_size_request(group).with_handover(entry.slot, self._view.claims_of(entry.slot))
-                    )
-                )
+                request = NewClaim(WAKE_ON_DEMAND, group.spec.max_node_provision_time, min_size_request(group).name)
+                self._add_wake(plan, entry, request, ())
             return
         used = {*self._choice.placed.values(), *map(self._name, filter(needs.blocking_pods, slots))}
         claims = (claim for slot in slots if self._name(slot) not in used for claim in self._view.claims_of(slot))
@@ -341,7 +336,7 @@ class WakePlanner:
         return obj.name if self._is_one_namespace else key_of(obj)
 
     def _planned_size(self, group: Group, plan: WakePlan) -> int:
-        planned = {key_of(wake.slot) for wake in plan.wakes if not self._candidates.of(wake.slot).needs_new_startup}
+        planned = {key_of(wake.slot) for wake in plan.wakes}
         return self._size(group) + sum(key_of(slot) in planned for slot in self._view.slots_of(group))
 
     def _size(self, group: Group) -> int:
@@ -445,7 +440,7 @@ def _can_cancel(claim: NodeClaim) -> bool:
     """Return whether the claim was created for pods and has had no effect on its machine."""
     is_unstarted = claim.wants_machine and claim.phase is ClaimPhase.PENDING and not claim.committed
     is_for_pod = source_of(claim) is WAKE_ON_DEMAND and (claim.spec.requested_by or "").startswith("pod ")
-    return is_unstarted and not claim.is_successor and (is_for_pod or bool(templates_of(claim)))
+    return is_unstarted and not has_idle_timeout_ended(claim) and (is_for_pod or bool(templates_of(claim)))
 
 
 def _was_left_behind(pod: PodSummary, slot: Node, group: Group | None, now: datetime) -> bool:

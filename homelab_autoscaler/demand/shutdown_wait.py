@@ -1,6 +1,6 @@
 """Decides how long pending pods wait for a shutdown to end, before they wake another machine.
 
-This applies if `claim/takeover.py` does not let them take the machine back. See docs/design/wake-on-demand.md.
+This applies if `claim/take_back.py` does not let them take the machine back. See docs/design/wake-on-demand.md.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.availability import ObstacleKind
-from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
@@ -68,5 +68,5 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
     else:
         until = record.ended_at + timedelta(seconds=settings.power_off_wait)
         may_boot = record.is_status_at_power_off(inputs.node)
-        wait = ShutdownWait(until, Takeover(slot, inputs.claims).allows() if record.old_boot_may_run else may_boot)
+        wait = ShutdownWait(until, TakeBack(slot, inputs.claims).is_possible if record.old_boot_may_run else may_boot)
     return wait if wait and now < wait.until else None

@@ -1,4 +1,4 @@
-"""Detects a drain that makes no progress. `claim/takeover.py` decides whether it is then cancelled.
+"""Detects a drain that makes no progress. `is_cancelled_if_stuck` decides whether it is then cancelled.
 
 The released claim's `Idle` condition stores since when the drain has made no progress.
 """

@@ -6,6 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimCondition
 from homelab_autoscaler.demand.pod_fit.devices import needs_other_driver
 from homelab_autoscaler.slot.remembered_node import (
     DRIVER,
@@ -83,5 +84,8 @@ def settled_at(view: ClusterView, claim: NodeClaim, settings: Settings, now: dat
         return None
     record, wait = RememberedNode.read(slot), find_feature_wait(view, slot, now)
     arrived_at = record.arrived_at if record and record.arrived_at and record.arrived_at <= now else None
-    start = max(claim.status.ready_at, arrived_at or claim.status.ready_at)
+    observed_off = claim.condition(ClaimCondition.MACHINE_OBSERVED_OFF)  # The machine may have been woken again.
+    start = max(
+        filter(None, (claim.status.ready_at, arrived_at, observed_off.last_transition_time if observed_off else None))
+    )
     return max(start + timedelta(seconds=settings.wake_settle_time), wait.expected_until if wait else start)

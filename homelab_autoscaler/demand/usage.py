@@ -15,9 +15,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Node, OnDrainTimeout, Reason
-from homelab_autoscaler.claim.sources import ROLLOUT, source_of
-from homelab_autoscaler.claim.transitions import end_reason
+from homelab_api.v2alpha1 import ClaimPhase, Node, OnDrainTimeout
+from homelab_autoscaler.claim.sources import BACKGROUND, POWER_TEST, ROLLOUT, SCRIPT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.moves import Destinations
@@ -86,18 +85,19 @@ def is_workload(pod: PodSummary) -> bool:
 
 def is_lasting(claim: NodeClaim, now: datetime) -> bool:
     """Return whether the claim is ready and is not about to end by itself."""
-    ends_soon = source_of(claim).is_background or (claim.spec.expires_at or _NEVER) < now + _MIN_STAY
-    return claim.wants_machine and claim.phase is ClaimPhase.READY and not ends_soon
+    brief = {source.call for source in (SCRIPT, POWER_TEST, *BACKGROUND)}
+    lasts = [
+        entry.source == WAKE_ON_DEMAND.call
+        or (entry.source not in brief and (entry.until or _NEVER) >= now + _MIN_STAY)
+        for entry in claim.status.requests
+    ]
+    return claim.wants_machine and claim.phase is ClaimPhase.READY and (any(lasts) or not lasts)
 
 
 class Usage:
-    """Determines which pods need their machines, for one view of the cluster.
+    """Determines which pods need their machines, for one view of the cluster."""
 
-    With `is_for_unclaim`, it predicts which pods need a machine after a user has released it.
-    """
-
-    def __init__(self, view: ClusterView, trigger: Trigger, now: datetime, *, is_for_unclaim: bool = False) -> None:
-        self._is_for_unclaim = is_for_unclaim
+    def __init__(self, view: ClusterView, trigger: Trigger, now: datetime) -> None:
         self.view, self.trigger = view, trigger
         self.now = now
         self._priority_cutoff = trigger.priority_cutoff
@@ -156,12 +156,10 @@ class Usage:
 
     def _is_on_only_for_rollout(self, slot: Node) -> bool:
         """Return whether a rollout woke a machine that pods cannot wake. Its Jobs may finish, but its services stop."""
-        group, last = self.view.group_of(slot), slot.status.last_claim
+        group = self.view.group_of(slot)
         if group is None or group.spec.wake_on_demand is not None or group.reports_connected_autoscaler:
             return False
-        follows_rollout = last is not None and last.call is ROLLOUT.call
-        claims = (claim for claim in self.view.claims_of(slot) if claim.active)
-        return any(source_of(claim) is ROLLOUT or (follows_rollout and claim.is_successor) for claim in claims)
+        return any(claim.active and source_of(claim) is ROLLOUT for claim in self.view.claims_of(slot))
 
     def _may_wait_for_replacements(self, slot: Node) -> bool:
         """Return whether the drain can still be cancelled before `onTimeout: Force` deletes the remaining replicas."""
@@ -215,12 +213,9 @@ class Usage:
         yield _Eviction.IF_IT_FITS_ELSEWHERE
 
     def _check_stuck(self, pod: PodSummary, slot: Node) -> BlockingPod | None:
-        """Check whether the last drain was given up because of the pod. A user's release starts a new attempt."""
+        """Check whether the last drain was given up because of the pod."""
         record = self._releases.get(key_of(slot))
-        if record is None or not record.is_stuck(pod, self.now) or self._is_for_unclaim:
-            return None
-        unclaimed = (c for c in self.view.claims_of(slot) if c.active and end_reason(c) is Reason.UNCLAIMED)
-        if any((at := claim.metadata.deletion_timestamp) and at > record.recorded_at for claim in unclaimed):
+        if record is None or not record.is_stuck(pod, self.now):
             return None
         problem, fix = "did not leave", "find out what denies its eviction with kubectl drain --dry-run=server"
         if is_instance_manager(pod):

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1.node import MeterRecord
-from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps, meter_ids, wake_on_lan_mac
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
@@ -23,6 +22,7 @@ from homelab_autoscaler.slot.machine_addresses import hosts_of_node, parse_ip
 from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.views.power_off import is_wake_only, why_stays_on
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ def check_power_control(state: DoctorState) -> Iterator[Finding]:
         if result.outcome is ProbeOutcome.INCOMPLETE and not has_passed_test(slot):
             command = f"homelab-autoscaler power test {slot.name}"
             yield check.skipped(f"The power command was not checked. To test it, run `{command}`.", name)
-    waiting = {(c.namespace, c.slot_name) for c in state.claims if c.wants_machine and awaits_power_test(c)}
+    waiting = {(slot.namespace, slot.name) for slot in state.slots if StoredRequests.read(slot).untested}
     for slot in state.slots:
         if (slot.namespace, slot.name) in waiting:
             fix = f"While you can reach its power button, run `homelab-autoscaler power test {slot.name} --yes`."

@@ -17,9 +17,9 @@ from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import find_agent_problem
 from homelab_autoscaler.schedule.status import CANNOT_FOLLOW_REASONS
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.local_storage import StorageReason
 from homelab_autoscaler.slot.node_slots import node_slots
+from homelab_autoscaler.slot.requests import find_keep_off
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, describe_hidden_taints
 from homelab_autoscaler.util.sorting import natural_key
 

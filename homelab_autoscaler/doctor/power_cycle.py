@@ -1,6 +1,6 @@
 """Preconditions, timings and recommendations for the power cycle test (`power test`).
 
-Nothing here changes the cluster. The `power test` command creates and deletes the claims.
+Nothing here changes the cluster.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from homelab_api.control_plane import control_plane_marker
 from homelab_api.core import Pod
 from homelab_api.core.batch import JobStatus
 from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaim, PowerState
-from homelab_autoscaler.claim.availability import IGNORED_IN_HANDOVER, ObstacleKind, find_obstacles
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.availability import IGNORED_WHILE_RUNNING, ObstacleKind, find_obstacles
+from homelab_autoscaler.claim.sources import BACKGROUND, SCRIPT, current_sources
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.trigger import Trigger
@@ -37,17 +37,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 
-def restorable_claim(slot_state: AvailabilityInput) -> NodeClaim | None:
-    """Return the slot's ready claim if the operator can re-create it after the test, or None."""
+def has_testable_claim(slot_state: AvailabilityInput) -> bool:
+    """Return whether the slot has a ready claim whose requests all outlast a power cycle without harm."""
     ready = (claim for claim in slot_state.claims if claim.wants_machine and claim.phase is ClaimPhase.READY)
-    return next(
-        (
-            claim
-            for claim in ready
-            if source_of(claim).restored_after_power_cycle_test and claim.spec.expires_at is None
-        ),
-        None,
-    )
+    return any(current_sources(claim).isdisjoint({SCRIPT, *BACKGROUND}) for claim in ready)
 
 
 def runs_without_claim(slot_state: AvailabilityInput) -> bool:
@@ -67,14 +60,14 @@ def power_cycle_blockers(
     slot, observation = slot_state.slot, slot_state.observation
     if slot.spec.probe and observation.is_running and not slot.spec.has_shutdown:
         yield "it is on, and its slot has no shutdown. Suspend the machine or shut it down, then test that it wakes"
-    if slot.spec.probe and not observation.is_running and restorable_claim(slot_state):
+    if slot.spec.probe and not observation.is_running and has_testable_claim(slot_state):
         yield f"{observation.unusable_reason}. If it is off, run `homelab-autoscaler unclaim {slot.name}` first"
     if slot.spec.has_shutdown:
         yield from _power_off_blockers(client, slot)
     ignored_kinds = {ObstacleKind.EXHAUSTED}
-    if restorable_claim(slot_state) or runs_without_claim(slot_state):
-        # The test powers this machine off first, and the operator restores its claim afterwards.
-        ignored_kinds |= IGNORED_IN_HANDOVER
+    if has_testable_claim(slot_state) or runs_without_claim(slot_state):
+        # The test powers this machine off first, and its requests count again afterwards.
+        ignored_kinds |= IGNORED_WHILE_RUNNING
     yield from (
         obstacle.message for obstacle in find_obstacles(slot_state, now, settings) if obstacle.kind not in ignored_kinds
     )
@@ -83,7 +76,7 @@ def power_cycle_blockers(
         for name in _slots_under_test(client, slot_state.slot)
     )
     # A running machine is powered off first, so it must be possible to drain its node.
-    if slot_state.node is not None and restorable_claim(slot_state):
+    if slot_state.node is not None and has_testable_claim(slot_state):
         yield from _node_blockers(client, slot_state.node)
 
 
@@ -102,18 +95,10 @@ def _power_off_blockers(client: Client, slot: Node) -> Iterator[str]:
                 yield f"pod {pod.key} mounts its share. Stop the pod, or wait until it ends"
 
 
-def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
-    """Yield the names of the pool's slots that are being tested or are still booting after a test."""
-    pool = {other.name: other for other in client.list(Node, slot.namespace).items if other.group == slot.group}
-    yield from (name for name, other in pool.items() if is_under_test(other))
-    for claim in client.list(NodeClaim, slot.namespace).items:
-        is_starting = claim.active and claim.phase is not ClaimPhase.READY
-        if (
-            is_starting
-            and claim.slot_name in pool
-            and names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
-        ):
-            yield claim.slot_name
+def _slots_under_test(client: Client, slot: Node) -> list[str]:
+    """Return the names of the pool's slots that are being tested or are still booting after a test."""
+    pool = (other for other in client.list(Node, slot.namespace).items if other.group == slot.group)
+    return [other.name for other in pool if is_under_test(other)]
 
 
 def _node_blockers(client: Client, node: CoreNode) -> Iterator[str]:

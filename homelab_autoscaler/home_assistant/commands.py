@@ -12,7 +12,7 @@ import structlog
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.actions import claims, freezes, keep_offs, reclaims
+from homelab_autoscaler.actions import claims, freezes, reclaims
 from homelab_autoscaler.actions.base import Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.lookup import list_slot_schedules
@@ -28,8 +28,8 @@ from homelab_autoscaler.home_assistant.devices import (
 from homelab_autoscaler.home_assistant.discovery import OFF, ON, SWITCH_NAMES
 from homelab_autoscaler.runtime import ApiError, TransportError
 from homelab_autoscaler.runtime.deadline import time_limit
-from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
+from homelab_autoscaler.slot.requests import find_keep_off
 
 if TYPE_CHECKING:
     from homelab_autoscaler.actions.base import Actor

@@ -13,13 +13,11 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, NodeReclaim, SlotCondition
 from homelab_autoscaler.actions.claims import MAX_CLAIM_DURATION
-from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.requests import Off, find_keep_off
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.pool import PoolReporter
 
@@ -143,7 +141,7 @@ def _is_running(report: MachineReport) -> bool | None:
     return False if report.status == DisplayStatus.PENDING else None
 
 
-def _hours_left(keep_off: KeepOff | None, now: datetime) -> int | None:
+def _hours_left(keep_off: Off | None, now: datetime) -> int | None:
     if keep_off is None:
         return 0
     hours = ceil((keep_off.until - now) / timedelta(hours=1)) if keep_off.until else None

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.claim.takeover import Stage, Taker
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, power_request_of
 from homelab_autoscaler.lifecycle.jobs.command import (
     build_power_command,
@@ -28,7 +27,7 @@ from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
-from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
+from homelab_autoscaler.slot.power_test import find_active_test
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -36,8 +35,8 @@ if TYPE_CHECKING:
     from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.lifecycle.intent import SourceState
     from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
+    from homelab_autoscaler.lifecycle.requests import SourceState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.power.request import CheckRequest
     from homelab_autoscaler.power.result import PowerResult
@@ -76,7 +75,7 @@ def find_wait(
         message = f"it may be in use, because its activity check failed: {record.message}"
         failure = new_condition(SlotCondition.WAITING, True, UNKNOWN, message)
         return MEASURING if record.answer is Activity.MEASURING else failure
-    if record.recently_used and not is_urgent and _active_test(slot, now) is None:
+    if record.recently_used and not is_urgent and find_active_test(slot, now) is None:
         return new_condition(SlotCondition.WAITING, True, IN_USE, _RECENTLY_USED)
     return None if now - record.answered_at <= max_age else CHECKING
 
@@ -112,10 +111,7 @@ def reported_wait(slot: Node) -> Condition | None:
 
 def must_pods_leave(snapshot: SlotSnapshot, operator: SourceState) -> bool:
     """Return whether the node is drained even while it is in use, because no pod could keep the machine on."""
-    slot = snapshot.slot
-    if is_under_test(slot) or operator.schedule_objection(snapshot, None):
-        return True
-    return snapshot.takeover.taker(Stage.NOT_SENT) in {Taker.NONE, Taker.USER}
+    return snapshot.is_kept_from_pods or bool(operator.schedules.why_closed(snapshot))
 
 
 def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, settings: Settings) -> ActivityRecord:
@@ -133,7 +129,7 @@ def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, se
         skipped_counters=bool(request and request.check and request.check.uses_counters is False),
     )
     if record.answer is Activity.IN_USE:
-        return replace(record, recently_used=True, boot_id=snapshot.takeover.ready_boot_id[:MAX_TEXT_LENGTH])
+        return replace(record, recently_used=True, boot_id=snapshot.take_back.ready_boot_id[:MAX_TEXT_LENGTH])
     if record.answer is not Activity.IDLE or record.is_partial:
         return record
     # Two answers in quick succession could both fall into one short logout.
@@ -171,15 +167,10 @@ def build_shutdown_command(snapshot: SlotSnapshot, image: str) -> PowerCommand:
     return replace(command, request=replace(command.request, overrides_use=snapshot.overrides_use))
 
 
-def _active_test(slot: Node, now: datetime) -> PowerTest | None:
-    test = PowerTest.read(slot)
-    return test if test is not None and test.is_active(now) else None
-
-
 def _skips_counters(slot: Node, now: datetime, *, is_urgent: bool) -> bool:
-    return has_counters(slot) and (is_urgent or _active_test(slot, now) is not None)
+    return has_counters(slot) and (is_urgent or find_active_test(slot, now) is not None)
 
 
 def _ignores_logins(slot: Node, now: datetime) -> bool:
-    test = _active_test(slot, now)
+    test = find_active_test(slot, now)
     return test is not None and test.ignores_logins

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.api_errors import LastError
     from homelab_autoscaler.lifecycle.guards.base import DeniedJob
-    from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
+    from homelab_autoscaler.lifecycle.requests import ScheduleLookup, SourceRow
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
     from homelab_autoscaler.settings import Settings
@@ -95,7 +95,7 @@ class Dependencies:
         settings: Settings,
         options: LifecycleOptions,
         schedules: ScheduleLookup,
-        intent_rows: Sequence[IntentRow],
+        sources: Sequence[SourceRow],
     ) -> None:
         client, cache, clock, recorder = manager.client, manager.cache, manager.clock, manager.recorder
         self.client, self.clock, self.recorder, self.settings = client, clock, recorder, settings
@@ -131,7 +131,7 @@ class Dependencies:
         self.uncached_snapshots = UncachedSnapshotReader(
             client, *reader_args, cached_slots=self.cached.slots, probed_slots=self.probed_slots
         )
-        self.operator = RunningOperatorState(self, options.namespace, schedules, intent_rows)
+        self.operator = RunningOperatorState(self, options.namespace, schedules, sources)
 
         # Writers.
         metering = Metering(cache, self.pods, manager.leadership)

@@ -9,25 +9,31 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
-from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.sources import AUTOSCALER, DEPENDENCY, WAKE_ON_DEMAND, may_power_on, source_of
-from homelab_autoscaler.claim.takeover import Cause
-from homelab_autoscaler.lifecycle.intent import Intent, Release
+from homelab_autoscaler.claim.sources import (
+    DEPENDENCY,
+    FROM_USERS,
+    Source,
+    current_sources,
+    source_of,
+    wakes_machine,
+)
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
+from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.slot.depends_on import HostRecord, describe_cycle, reported_host_problem
-from homelab_autoscaler.slot.keep_off import unreadable_keep_off
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.slot.requests import why_unreadable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.lifecycle.intent import IntentInput
+    from homelab_autoscaler.lifecycle.requests import RequestInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -43,7 +49,7 @@ _BRIEF_OBSTACLES: Final = {
 _CONFIG_ERRORS: Final = {SlotCondition.INVALID_SLOT, SlotCondition.UNKNOWN_GROUP}
 
 
-def find_host_problem(dependent: SlotSnapshot, inputs: IntentInput, *, except_host: str = "") -> str:
+def find_host_problem(dependent: SlotSnapshot, inputs: RequestInput, *, except_host: str = "") -> str:
     """Return why the dependent cannot expect its hosts to become usable, or ""."""
     if cycle := describe_cycle(dependent.slot, dependent.related_slot):
         return f"spec.dependsOn: {cycle}"
@@ -57,7 +63,7 @@ def find_host_problem(dependent: SlotSnapshot, inputs: IntentInput, *, except_ho
     return ""
 
 
-def _host_problems(host: SlotSnapshot, inputs: IntentInput) -> Iterator[str]:
+def _host_problems(host: SlotSnapshot, inputs: RequestInput) -> Iterator[str]:
     """Yield the reasons why the host cannot get a ready claim now, other than a boot or a shutdown in progress."""
     slot, claim = host.slot, host.owning_claim
     is_claimed = claim is not None and claim.wants_machine
@@ -69,27 +75,27 @@ def _host_problems(host: SlotSnapshot, inputs: IntentInput) -> Iterator[str]:
     yield from (entry.message for entry in slot.status.conditions if entry.type in _CONFIG_ERRORS)
     if pause := host.freeze or host.power_cut:
         yield pause.message
-    if objection := inputs.operator.schedule_objection(host, claim if is_claimed else None):
-        yield objection
+    if (closed := inputs.operator.schedules.why_closed(host)) and not (claim and current_sources(claim) & FROM_USERS):
+        yield closed
     if _stays_unusable(host, inputs):
         yield str(host.unusable_reason)
-    if not is_claimed and host.takeover.cause is Cause.DELETED:
+    if not is_claimed and host.take_back.is_deleted_by_user:
         yield f"a user has requested its power-off. To cancel that, run `homelab-autoscaler claim {slot.name}`"
     failed_at = slot.status.last_claim.last_failure_at if slot.status.last_claim else None
     if not (is_claimed or host.is_usable) and failed_at and abs(host.now - failed_at) < _RETRY_DELAY:
         yield "its last boot has failed"
 
 
-def _stays_unusable(host: SlotSnapshot, inputs: IntentInput) -> bool:
+def _stays_unusable(host: SlotSnapshot, inputs: RequestInput) -> bool:
     """Return whether the host cannot be used, and its claim has no deadline that would end the wait."""
     claim = host.owning_claim
     if claim is None or not claim.wants_machine or host.is_usable or host.awaits_probe:
         return False
-    if host.takeover.needs_new_startup:
-        return False  # A dependent's claim replaces this one.
+    if host.heartbeat_lost and has_harmless_startup(host.slot):
+        return False  # A dependent's request wakes it.
     waited = (host.now - (claim.metadata.creation_timestamp or host.now)).total_seconds()
     is_overdue = waited > inputs.settings.registration_timeout(host.slot.spec.startup_timeout)
-    return claim.phase is ClaimPhase.READY or (is_overdue and bool(unusable_node_wait(host) or not may_power_on(claim)))
+    return claim.phase is ClaimPhase.READY or (is_overdue and bool(unusable_node_wait(host)))
 
 
 def find_running_dependent(host: SlotSnapshot, settings: Settings) -> str:
@@ -135,38 +141,34 @@ def waits_in_power_cut(server: SlotSnapshot, client: SlotSnapshot, settings: Set
     return abs(server.now - since) < wait
 
 
-def dependency_intent(inputs: IntentInput) -> Intent:
-    """Request a host for a requested dependent, and release it after the last dependent has stopped."""
-    host, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    recheck_at = host.now + timedelta(seconds=inputs.settings.retry_interval)
-    if requester := next((entry for entry in host.dependents if _requests_host(entry, inputs)), None):
-        timeout = host.group.spec.max_node_provision_time if host.group else None
-        request = ClaimRequest(DEPENDENCY, timeout, requested_by=requester.slot.name)
-        return Intent(request=None if any(_host_problems(host, inputs)) else request, recheck_at=recheck_at)
-    if claim is None or not claim.wants_machine or source_of(claim) is not DEPENDENCY:
-        return Intent()
-    release = Release(Reason.EXPIRED, is_delayed=_is_claim_kept(inputs))
-    return Intent(release=release, recheck_at=recheck_at)
+def dependency_requests(inputs: RequestInput) -> Iterator[Request]:
+    """Request a host for each requested dependent, and keep it on until the last dependent has stopped."""
+    host, claim = inputs.snapshot, inputs.snapshot.live_claim
+    requesters = [entry.slot.name for entry in host.dependents if _requests_host(entry, inputs)]
+    if requesters and (claim or not any(_host_problems(host, inputs))):
+        yield from (Request(DEPENDENCY, name, is_polled=True) for name in requesters)
+    elif claim and DEPENDENCY in current_sources(claim) and _is_still_used(inputs):
+        yield Request(DEPENDENCY, wakes=False, is_polled=True)
 
 
-def _requests_host(dependent: SlotSnapshot, inputs: IntentInput) -> bool:
+def _requests_host(dependent: SlotSnapshot, inputs: RequestInput) -> bool:
     """Return whether the dependent is requested, and is running or could start once this host is usable."""
     claim = dependent.owning_claim
     if claim is None or not claim.wants_machine or dependent.keep_off or dependent.is_reclaimed:
         return False
     if dependent.is_running:
         return not dependent.is_shed
-    return may_power_on(claim) and not (
+    return wakes_machine(claim) and not (
         dependent.power_cut
-        or unreadable_keep_off(dependent.slot)
+        or why_unreadable(dependent.slot)
         or dependent.freeze
         or any(entry.type in _CONFIG_ERRORS for entry in dependent.slot.status.conditions)
         or find_host_problem(dependent, inputs, except_host=inputs.snapshot.slot.name)
     )
 
 
-def _is_claim_kept(inputs: IntentInput) -> bool:
-    """Return whether a running host keeps a claim that no dependent requests."""
+def _is_still_used(inputs: RequestInput) -> bool:
+    """Return whether a running host stays on although no dependent requests it."""
     host = inputs.snapshot
     if not host.is_running:
         return False
@@ -188,14 +190,15 @@ def _has_just_failed(slot: Node, now: datetime) -> bool:
     return last.phase is ClaimPhase.FAILED and abs(now - last.finished_at) < MAX_BACKOFF
 
 
-def unavailable_host_intent(inputs: IntentInput) -> Intent:
-    """Release a node's claim that waits for an unavailable host, if its source can choose another machine."""
-    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    # The stored condition keeps the source from choosing this slot again.
-    if claim is None or not reported_host_problem(snapshot.slot) or not snapshot.node_name:
-        return Intent()
-    source = source_of(claim)
-    has_choice = source is WAKE_ON_DEMAND or source.is_background or claim.spec.requested_by == AUTOSCALER.requested_by
+def claim_created_for(inputs: RequestInput, source: Source) -> NodeClaim | None:
+    """Return the live claim if this source has chosen the machine, unless it should now choose another one.
+
+    That is the case while the boot of a node waits for a host that is unavailable.
+    """
+    snapshot, claim = inputs.snapshot, inputs.snapshot.live_claim
+    if claim is None or source_of(claim) is not source:
+        return None
     is_waiting = claim.is_starting_up and claim.status.power_requested_at is None and not snapshot.is_running
-    problem = find_host_problem(snapshot, inputs) if has_choice and is_waiting else ""
-    return Intent(release=Release(Reason.CANCELLED_BY_DECREASE) if problem else None)
+    # The stored condition keeps the source from choosing this slot again.
+    has_choice = snapshot.node_name and not claim.is_applied and reported_host_problem(snapshot.slot)
+    return None if is_waiting and has_choice and find_host_problem(snapshot, inputs) else claim

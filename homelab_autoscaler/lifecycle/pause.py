@@ -3,7 +3,7 @@
 | Cause | The pause ends |
 |---|---|
 | A freeze | with the freeze |
-| A power cut, an unreadable keep-off or a wait for a host, unless the power-on command was sent | with its cause |
+| A power cut, unreadable requests or a wait for a host, unless the power-on command was sent | with its cause |
 | A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_WAIT` |
 | The claim found its machine running, and the Node cannot accept pods | when the Node can accept pods |
 
@@ -28,9 +28,9 @@ from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_
 from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.paused_timers import NodeWait, PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.requests import why_unreadable
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
@@ -92,7 +92,7 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     wait = _current_wait(snapshot, claim, window)
     # The end of each cause that applies now. None is an unknown end.
     ends = [snapshot.freeze.until] if snapshot.freeze is not None else []
-    is_boot_blocked = snapshot.power_cut is not None or unreadable_keep_off(snapshot.slot)
+    is_boot_blocked = snapshot.power_cut is not None or why_unreadable(snapshot.slot)
     if claim.is_starting_up and claim.status.power_requested_at is None and (is_boot_blocked or snapshot.awaited_host):
         ends.append(None)
     if wait is not None and found_machine_running(snapshot):
@@ -197,7 +197,7 @@ def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     if claim.status.power_requested_at is not None:
         return True
     has_unfinished_boot = any(other.committed and was_superseded_during_boot(other) for other in snapshot.claims)
-    took_over_booted_machine = claim.is_successor and not has_unfinished_boot
+    took_over_booted_machine = not (claim.is_applied or has_unfinished_boot)
     if took_over_booted_machine or (snapshot.power_on_record is not None and snapshot.power_on_record.is_manual):
         return False
     if claim.status.inherited_pending_shutdown:

@@ -15,9 +15,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.v2alpha1 import PowerState, Reason, ReclaimSource
 from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
-from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
-from homelab_autoscaler.claim.takeover import Stage
-from homelab_autoscaler.claim.transitions import end_reason, is_released_by_user
+from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, SCHEDULE, current_sources
+from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.boot import (
     boot_id_of,
@@ -28,8 +27,6 @@ from homelab_autoscaler.lifecycle.boot import (
     with_current_boot,
     with_status_at_suspend,
 )
-from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.power_on_record import BootStage, PowerOnRecord, PowerOnState
@@ -40,6 +37,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.lifecycle.requests import RequestInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -126,12 +124,14 @@ def _stopped_for_too_long(facts: _Facts) -> bool:
 def _is_manual_boot_overridden(facts: _Facts) -> bool:
     """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
     snapshot, record, claim = facts.snapshot, facts.record, facts.claim
-    if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
+    if record.state is PowerOnState.BY_USER and snapshot.has_kill_switch_on:
         return True
     if snapshot.is_reclaimed or record.has_resumed or (claim is not None and claim.wants_machine):
         return False
     if claim is None:
-        is_forced = snapshot.shutdown_record.in_progress and snapshot.takeover.is_forced
+        is_forced = snapshot.is_forced and (
+            record.state is PowerOnState.BY_USER or snapshot.shutdown_record.in_progress
+        )
         return is_forced or _was_force_deleted(snapshot, record.claim_uid)
     deleted_at = claim.metadata.deletion_timestamp
     is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
@@ -139,7 +139,7 @@ def _is_manual_boot_overridden(facts: _Facts) -> bool:
         return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
     reason = end_reason(claim) if claim.deleting else None
     has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
-    is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
+    is_time_up = reason is Reason.EXPIRED and MANUAL_POWER_ON in current_sources(claim) and not has_owner
     return is_time_up or is_power_off_demanded(snapshot)
 
 
@@ -157,7 +157,7 @@ def _is_power_off_taken_back(facts: _Facts) -> bool:
     if facts.record.overrides is None or claim is None or not claim.active or not snapshot.is_running:
         return False
     is_requested = _is_manual_boot_overridden(replace(facts, record=_manual_again(facts)))
-    return not is_requested and snapshot.takeover.stage is not Stage.MAYBE_SENT
+    return not is_requested and not snapshot.take_back.may_have_sent
 
 
 def _has_owner(facts: _Facts) -> bool:
@@ -305,12 +305,10 @@ def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
 
 def _with_owner_and_claim(facts: _Facts) -> PowerOnRecord:
     """Add what later snapshots no longer show once a schedule or claim is deleted."""
-    record, claim = facts.record, facts.claim
+    record = facts.record
     if not record.is_manual:
         may_be_on = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST}
         return replace(record, had_owner=may_be_on and facts.snapshot.has_owner)
-    if claim is not None and claim.wants_machine:
-        record = replace(record, had_pending_claim=source_of(claim) is MANUAL and not claim.committed)
     return replace(record, claim_uid=facts.serving_claim_uid)
 
 
@@ -373,7 +371,6 @@ def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, 
         node_lease_renewed_at=lease_renewed_at,
         renewed_late=False,
         had_owner=False,
-        had_pending_claim=False,
         overrides=None,
     )
 
@@ -396,41 +393,33 @@ def reboot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetime | No
     return lost_at + boot_window(claim, snapshot.slot, settings) if lost_at else None
 
 
-def with_boot_during_claim(inputs: IntentInput, record: PowerOnRecord) -> PowerOnRecord:
+def with_boot_during_claim(inputs: RequestInput, record: PowerOnRecord) -> PowerOnRecord:
     """Return the record with the current boot of a machine that the operator powered on for a ready claim.
 
-    A new boot is a reboot while the claim is needed. If its release is only postponed, it is a manual power-on.
-    For a machine with an owner, that includes a running idle timeout.
+    A new boot is a reboot while the machine is wanted. If the claim's release is only postponed, it is a manual
+    power-on. For a machine with an owner, it is also one if no request would have woken the machine.
     """
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     if record.state is not PowerOnState.BY_OPERATOR:
         return record
     if claim is None or not claim.wants_machine or claim.status.ready_at is None:
         return record
-    if may_owner_have_booted(snapshot) and _is_only_idle(inputs):
+    if _may_owner_have_booted(snapshot) and not inputs.wakes:
         return manual_record(snapshot, record, inputs.settings)
     if not detects_wake(snapshot):
         return record
-    if record.claim_uid == claim.uid and has_come_on(snapshot, record):
-        intents = (expiry_intent(snapshot, claim), *inputs.intents())
-        releases = (intent.release if snapshot.freeze else intent.due_release for intent in intents)
-        if inputs.operator.schedule_objection(snapshot, claim) or any(releases):
+    if record.claim_uid == claim.uid and has_come_on(snapshot, record) and not snapshot.is_shed:
+        if not any(request.wakes or request.source is not SCHEDULE for request in inputs.counted):  # A grace period.
             return manual_record(snapshot, record, inputs.settings)
     return with_current_boot(replace(record, claim_uid=claim.uid), snapshot)
 
 
-def may_owner_have_booted(snapshot: SlotSnapshot) -> bool:
+def _may_owner_have_booted(snapshot: SlotSnapshot) -> bool:
     """Return whether a machine with an owner has a new boot during its claim, and the record does not show it yet."""
     record, claim = snapshot.power_on_record, snapshot.owning_claim
     if record is None or claim is None or record.claim_uid != claim.uid or not snapshot.is_reclaimable:
         return False
     return has_booted_since(snapshot, record.previous_boot_id)
-
-
-def _is_only_idle(inputs: IntentInput) -> bool:
-    snapshot, schedules = inputs.snapshot, inputs.operator.schedules
-    is_scheduled = schedules is not None and schedules.requires_machine(snapshot.schedules, snapshot.now)
-    return not is_scheduled and any(intent.booted_while_idle for intent in inputs.intents())
 
 
 def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
@@ -460,8 +449,8 @@ def is_power_off_demanded(snapshot: SlotSnapshot) -> bool:
     """Return whether a user's instruction that still applies requires the machine to be off."""
     claim = snapshot.owning_claim
     is_kept_off = snapshot.keep_off and claim and claim.deleting and end_reason(claim) is Reason.KEPT_OFF
-    is_released = claim and (is_released_by_user(claim) or is_kept_off)
-    return bool(is_released) or is_kill_switch_on(snapshot) or snapshot.takeover.is_forced
+    is_released = claim and (is_deleted_by_user(claim) or is_kept_off)
+    return bool(is_released) or snapshot.has_kill_switch_on or snapshot.is_forced or snapshot.is_tested_off
 
 
 def keep_for(snapshot: SlotSnapshot) -> timedelta | None:

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, PowerState, Reason, UpsState
-from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.stored_requests import current_requests
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
@@ -20,10 +21,10 @@ from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.freeze import GROUP_MISSING, ActiveFreeze, FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.future_times import TOLERANCE, is_far_ahead
-from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
 from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.power_test import find_active_test
 from homelab_autoscaler.slot.reclaim_request import (
     LastReclaim,
     is_created_before_return_grace_end,
@@ -31,6 +32,7 @@ from homelab_autoscaler.slot.reclaim_request import (
     pending_reclaim_request,
     return_grace_end,
 )
+from homelab_autoscaler.slot.requests import Off, StoredRequests, find_keep_off
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -90,6 +92,11 @@ class SlotObjects:
         """
         return claim_if_responsible(find_owning_claim(self.claims))
 
+    @property
+    def live_claim(self) -> NodeClaim | None:
+        """The owning claim if it is active and not being deleted."""
+        return self.owning_claim if self.owning_claim and self.owning_claim.wants_machine else None
+
     @cached_property
     def extra_claims(self) -> list[NodeClaim]:
         """Active claims other than the owning claim. The claim controller will fail them as superseded."""
@@ -147,9 +154,37 @@ class SlotObjects:
         return ActiveFreeze(FreezeCause.TIME_IN_FUTURE, message, until=latest - TOLERANCE)
 
     @cached_property
-    def keep_off(self) -> KeepOff | None:
-        """A user's request that the machine has no claim, or None."""
+    def keep_off(self) -> Off | None:
+        """The user's *off*, or None."""
         return find_keep_off(self.slot, self.now)
+
+    @cached_property
+    def stored_requests(self) -> StoredRequests:
+        """The slot's record, including what users have done with its claims."""
+        return current_requests(self.slot, self.claims, self.now)
+
+    @property
+    def is_forced(self) -> bool:
+        """Whether a user has run `unclaim --force` for the current boot."""
+        return self.keep_off is not None and self.keep_off.forced_at is not None
+
+    @property
+    def is_tested_off(self) -> bool:
+        """Whether a power test requires the machine to be off now."""
+        test = find_active_test(self.slot, self.now)
+        return test is not None and not test.boots
+
+    @property
+    def has_kill_switch_on(self) -> bool:
+        """Whether the kill switch of the slot's schedule is on."""
+        schedule = effective_schedule(self.schedules)
+        return schedule is not None and schedule.spec.kill_switch
+
+    @property
+    def is_kept_from_pods(self) -> bool:
+        """Whether no pod can stop the machine's shutdown, because of a user's instruction or a power cut."""
+        is_ordered_off = self.keep_off or self.is_tested_off or self.has_kill_switch_on or self.is_shed
+        return bool(is_ordered_off) or self.take_back.is_deleted_by_user
 
     @cached_property
     def power_cut(self) -> PowerCut | None:
@@ -162,12 +197,10 @@ class SlotObjects:
         return self.power_cut is not None and self.power_cut.forbids_claims
 
     @cached_property
-    def takeover(self) -> Takeover:
-        """Who may take the machine over."""
-        schedule = effective_schedule(self.schedules)
-        must_be_off = self.keep_off or self.is_shed or (schedule and schedule.spec.kill_switch)
+    def take_back(self) -> TakeBack:
+        """The state of the machine's shutdown."""
         boot_id = self.node.status.node_info.boot_id if self.node and self.power is PowerState.ON else ""
-        return Takeover(self.slot, self.claims, bool(must_be_off), boot_id)
+        return TakeBack(self.slot, self.claims, boot_id)
 
     @cached_property
     def unclaimed_since_resume(self) -> datetime | None:
@@ -268,9 +301,8 @@ class SlotObjects:
     @cached_property
     def is_shutdown_urgent(self) -> bool:
         """Whether `--force`, the kill switch or a power cut applies."""
-        schedule = effective_schedule(self.schedules)
         is_shedding = self.power_cut is not None and self.power_cut.state is UpsState.SHEDDING
-        return is_shedding or self.takeover.is_forced or (schedule is not None and schedule.spec.kill_switch)
+        return is_shedding or self.is_forced or self.has_kill_switch_on
 
     @property
     def off_orders(self) -> frozenset[str]:

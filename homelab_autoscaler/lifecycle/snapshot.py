@@ -21,13 +21,13 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.slot_objects import SlotObjects
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims, matching_rule
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.depends_on import paths_to_hosts
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
+from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.requests import MachineRequest
 
 
 @dataclass(frozen=True)
@@ -45,6 +46,11 @@ class SlotSnapshot(SlotObjects):
 
     read_related: Callable[[str], SlotSnapshot | None] | None = field(default=None, compare=False, repr=False)
     """Reads another slot of the namespace by name, from the same source as this snapshot."""
+
+    @cached_property
+    def found_requests(self) -> dict[object, list[MachineRequest]]:
+        """The cache of `RequestInput.requests`."""
+        return {}
 
     # Hosts and dependents
 
@@ -219,14 +225,14 @@ class SlotSnapshot(SlotObjects):
         ended, record = self.shutdown_ended_at(), self.power_on_record
         if ended is None or (record is not None and record.is_manual_since(ended)):
             return None
-        if self.is_running and (self.takeover.refused_at == ended or self._is_retrying_refused_job):
-            return None  # The guard `retry_backoff` delays the next Job, without delaying a handover.
+        if self.is_running and (self.take_back.refused_at == ended or self._is_retrying_refused_job):
+            return None  # The guard `retry_backoff` delays the next Job, without delaying a take-back.
         if record is not None and record.node_lease_renewed_at:
             ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.
         claim = self.owning_claim
         is_requested = claim is not None and claim.wants_machine
         shutdown_pending = not is_requested and self.has_pending_shutdown
-        if ended is None or not (self.is_running or shutdown_pending or (is_requested and self.may_be_stopping)):
+        if ended is None or not (self.is_running or shutdown_pending):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None

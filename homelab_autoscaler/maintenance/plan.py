@@ -11,14 +11,16 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import Windows
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Group, Maintenance
+from homelab_api.v2alpha1 import Group, Maintenance
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
-from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.claim.ranking import locked_until
-from homelab_autoscaler.claim.sources import AUTOSCALER, MAINTENANCE, is_in_target
-from homelab_autoscaler.lifecycle.intent import Intent
+from homelab_autoscaler.claim.sources import BACKGROUND, MAINTENANCE, is_background, is_in_target, source_of
+from homelab_autoscaler.lifecycle.hosts import claim_created_for
+from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
 from homelab_autoscaler.maintenance.record import INTERRUPTIONS, current_record, is_wake
+from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -27,10 +29,9 @@ from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from homelab_api.v2alpha1 import Group
-    from homelab_autoscaler.lifecycle.intent import IntentInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.settings import Settings
@@ -63,54 +64,45 @@ class NextWake:
         return self.at is not None and self.at <= now and not self.blocked_by
 
 
-def maintenance_intent(is_autoscaler_connected: Callable[[Group], bool], inputs: IntentInput) -> Intent:
-    """Start a wake that is due, or leave the machine of a running wake to Cluster Autoscaler."""
-    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    if snapshot.group is not None and _continues_shed_wake(snapshot):
-        return Intent(successor=ClaimRequest(MAINTENANCE, snapshot.group.spec.max_node_provision_time))
-    if claim is None or not claim.active or not is_wake(claim):
-        return wake_intent(inputs)
-    return Intent(successor=autoscaler_request(is_autoscaler_connected, inputs))
+def maintenance_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Request the machine of a wake that has started. Its duration counts from readiness."""
+    snapshot, claim = inputs.snapshot, claim_created_for(inputs, MAINTENANCE)
+    if claim is None:
+        return
+    spec, now = snapshot.group.spec.maintenance if snapshot.group else None, snapshot.now
+    if claim.status.ready_at is not None:
+        until = min(claim.status.ready_at, now) + (spec or Maintenance()).duration
+        yield from [MachineRequest(MAINTENANCE, until=until)] if now < until else []
+    elif claim.committed or (spec is not None and next_open_time(spec, now) == now):
+        yield MachineRequest(MAINTENANCE, is_polled=True)
 
 
-def _continues_shed_wake(snapshot: SlotSnapshot) -> bool:
-    """Return whether a power cut has interrupted the wake of a machine that is running again, inside a window."""
-    spec = snapshot.group.spec.maintenance if snapshot.group else None
-    if spec is None or not snapshot.unclaimed_since_resume or next_open_time(spec, snapshot.now) != snapshot.now:
-        return False
-    claim, last = snapshot.owning_claim, snapshot.slot.status.last_claim
-    return is_wake(claim) if claim else bool(last and last.call is MAINTENANCE.call and last.reason in INTERRUPTIONS)
+def upgrade_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Keep the machine of a maintenance wake or a rollout on while a tool such as kured has cordoned its node."""
+    claim, until = inputs.snapshot.live_claim, upgrade_wait_end(inputs.snapshot)
+    if claim is not None and until is not None:
+        yield MachineRequest(source_of(claim), "its node is cordoned", until, wakes=False)
 
 
-def wake_intent(inputs: IntentInput) -> Intent:
-    """Request the machine if its wake starts now. The claim gets its expiry when the machine is ready."""
+def upgrade_wait_end(snapshot: SlotSnapshot) -> datetime | None:
+    """Return until when another controller's cordon keeps such a claim from ending, or None if it does not."""
+    claim, node = snapshot.live_claim, snapshot.node
+    if claim is None or claim.status.ready_at is None or source_of(claim) not in BACKGROUND:
+        return None
+    until = claim.status.ready_at + MAX_CORDON_WAIT
+    return until if node and has_foreign_cordon(node) and snapshot.now < until else None
+
+
+def should_wake(inputs: RequestInput) -> bool:
+    """Return whether the machine's wake starts now."""
     snapshot, group, wake = inputs.snapshot, inputs.snapshot.group, next_wake(inputs.snapshot, inputs.settings)
     if wake is None or group is None or not wake.should_start(snapshot.now):
-        return Intent()
+        return False
     uninterrupted = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
     if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in uninterrupted):
-        return Intent()  # A claim has only just ended. That is recorded first, and postpones the wake.
+        return False  # A claim has only just ended. That is recorded first, and postpones the wake.
     others = [other for other in inputs.operator.pool_snapshots(group) if other.key != snapshot.key]
-    is_first = plan_wakes([snapshot, *others], inputs.settings)[snapshot.slot.name].should_start(snapshot.now)
-    return Intent(request=ClaimRequest(MAINTENANCE, group.spec.max_node_provision_time) if is_first else None)
-
-
-def autoscaler_request(
-    is_connected: Callable[[Group], bool], inputs: IntentInput, *, must_keep_pods: bool = False
-) -> ClaimRequest | None:
-    """Leave a machine that still runs pods to Cluster Autoscaler, which knows whether they fit elsewhere.
-
-    With `must_keep_pods`, the request ignores the pool's `maxSize`, and waits for an unusable Node to recover.
-    """
-    snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
-    if group is None or group.spec.wake_on_demand or not is_connected(group) or snapshot.node is None:
-        return None
-    is_unusable = not snapshot.is_usable
-    if not must_keep_pods and (is_unusable or _is_at_max_size(operator.pool_snapshots(group))):
-        return None
-    if operator.is_node_empty(snapshot.node_name):
-        return None
-    return ClaimRequest(AUTOSCALER, group.spec.max_node_provision_time, waits_for_node=is_unusable)
+    return plan_wakes([snapshot, *others], inputs.settings)[snapshot.slot.name].should_start(snapshot.now)
 
 
 def plan_wakes(snapshots: Sequence[SlotSnapshot], settings: Settings) -> dict[str, NextWake]:
@@ -155,22 +147,7 @@ def machine_to_wake(wakes: Mapping[str, NextWake], now: datetime) -> str | None:
     return next((name for name, wake in wakes.items() if wake.should_start(now)), None)
 
 
-def expiry_to_set(snapshot: SlotSnapshot) -> datetime | None:
-    """Return the `spec.expiresAt` to set on the slot's maintenance claim, or None if it needs none now.
-
-    The duration counts from readiness. A claim that still waits for its boot when the window closes expires at once.
-    """
-    claim, now = snapshot.owning_claim, snapshot.now.replace(microsecond=0)
-    if claim is None or not is_wake(claim) or not claim.wants_machine or claim.spec.expires_at is not None:
-        return None
-    spec = snapshot.group.spec.maintenance if snapshot.group else None
-    if claim.phase is ClaimPhase.READY:
-        return min(claim.status.ready_at or now, now) + (spec or Maintenance()).duration
-    is_waiting = claim.phase is ClaimPhase.PENDING and not claim.committed
-    return now if is_waiting and (spec is None or next_open_time(spec, now) != now) else None
-
-
-def _is_at_max_size(snapshots: Sequence[SlotSnapshot]) -> bool:
+def is_at_max_size(snapshots: Sequence[SlotSnapshot]) -> bool:
     """Return whether the pool, given as all its slots, may not get another machine."""
     max_size = snapshots[0].group.spec.max_size if snapshots and snapshots[0].group else None
     size = sum(any(map(is_in_target, entry.claims)) for entry in snapshots if entry.node_name)
@@ -237,8 +214,8 @@ def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
         if snapshot.activity.reports_use_or_failure:
             continue  # Its wake is over, and its use has no time limit.
         claim = snapshot.owning_claim
-        has_wake = (claim is not None and is_wake(claim)) or _continues_shed_wake(snapshot)
+        has_wake = claim is not None and is_wake(claim) and is_background(claim)
         # A force-deleted claim leaves only a pending shutdown, which does not name its source.
         if has_wake or (snapshot.orphaned_shutdown and snapshot.is_running):
             return f"machine {snapshot.slot.name} is not off yet, and a pool wakes one machine at a time"
-    return "the pool has reached its spec.maxSize" if _is_at_max_size(snapshots) else ""
+    return "the pool has reached its spec.maxSize" if is_at_max_size(snapshots) else ""

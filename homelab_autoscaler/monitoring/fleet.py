@@ -22,7 +22,6 @@ from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
-from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
@@ -294,7 +293,7 @@ def _ups_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterator
         "slot_shed",
         "1 for each machine whose shed claim is created again after a power cut",
         ("group", "slot"),
-        ((slot_labels, 1) for slot_labels, slot in slots if ShedClaim.read(slot)),
+        ((slot_labels, 1) for slot_labels, slot in slots if any(entry.overruled_by for entry in slot.status.requests)),
     )
 
 

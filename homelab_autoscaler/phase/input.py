@@ -143,9 +143,6 @@ def find_owning_claim(claims: Iterable[NodeClaim]) -> NodeClaim | None:
     """
     all_claims = list(claims)
     wanting_machine = [claim for claim in all_claims if claim.wants_machine]
-    # A successor may have been created in the same second as its predecessor.
-    replaced = {claim.predecessor_uid for claim in wanting_machine}
-    wanting_machine = [claim for claim in wanting_machine if claim.uid not in replaced] or wanting_machine
     deleting = [claim for claim in all_claims if claim.active and claim.deleting]
     terminal_committed = [
         claim

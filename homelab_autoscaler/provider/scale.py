@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
+from dataclasses import replace
 from datetime import timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -18,15 +19,17 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
-from homelab_autoscaler.claim.manual_request import carries_request
-from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
+from homelab_autoscaler.claim.create import ClaimFactory, NewClaim, SlotUnavailableError
+from homelab_autoscaler.claim.sources import AUTOSCALER, AUTOSCALER_NAME, MANUAL, SCALABLE, current_sources, source_of
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.view import is_node_ready_or_new
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -114,7 +117,7 @@ class Scaler:
 
         Raises:
             CallError: INVALID_ARGUMENT or NOT_FOUND for a node outside the group, or FAILED_PRECONDITION below minSize
-                or for a node that the operator has woken; nothing was changed. ABORTED or UNAVAILABLE if an API request
+                or for a node that has another request; nothing was changed. ABORTED or UNAVAILABLE if an API request
                 failed; a retry deletes the remaining claims.
         """
         with self._lock:
@@ -128,7 +131,7 @@ class Scaler:
                         warn(target.warning)
                 elif reason := _reason_to_keep(view, target.claim):
                     message = f"machine {target.claim.slot_name} is kept, because {reason}"
-                    if source_of(target.claim).kept_by_provider and not ref.is_fake:
+                    if not (ref.is_fake or target.claim.spec.unsupported_reason):
                         # Only after an error does the autoscaler remove its taint, so that pods can use the node.
                         raise CallError(ErrorCode.FAILED_PRECONDITION, f'group "{view.id}": {message}')
                     warn(message)
@@ -156,8 +159,8 @@ class Scaler:
         """Cancel up to `-delta` claims that have no node yet, newest first.
 
         Pending claims are cancelled first, with a delete that fails if the startup begins in the meantime. Booting
-        claims whose node has not registered come next. Manual and scheduled claims are cancelled only if none of the
-        autoscaler's own can be. A claim with a registered node is never cancelled.
+        claims whose node has not registered come next. A claim with a registered node or with another request is never
+        cancelled.
 
         Raises:
             CallError: FAILED_PRECONDITION if no claim can be cancelled. Nothing was changed.
@@ -169,12 +172,8 @@ class Scaler:
             requested = [instance.claim for instance in view.instances if instance.claim.wants_machine]
             unregistered = [claim for claim in requested if not view.has_registered_node(claim)]
             unregistered = [claim for claim in unregistered if _reason_to_keep(view, claim) is None]
-            autoscaler_claims = [claim for claim in unregistered if source_of(claim).cancelled_first]
             try:
-                released = self._cancel_claims(view, autoscaler_claims, -delta)
-                if not released:
-                    others = [claim for claim in unregistered if not source_of(claim).cancelled_first]
-                    released = self._cancel_claims(view, others, -delta)
+                released = self._cancel_claims(view, unregistered, -delta)
             except ApiError as error:
                 raise to_call_error(f'group "{view.id}": cannot decrease the target size', error) from error
             finally:
@@ -209,7 +208,7 @@ class Scaler:
             read_at: The monotonic time at which `view` was read. If that is too long ago, each slot is read again.
             new_claims: Receives the claims. If this method raises, the caller must roll them back.
         """
-        request = ClaimRequest(AUTOSCALER, max_node_provision_time=self._provision_time(view.group), delta=delta)
+        request = NewClaim(AUTOSCALER, self._provision_time(view.group), AUTOSCALER_NAME, delta=delta)
         candidates = list(view.free)
         rejections: list[str] = []
         while len(new_claims) < delta:
@@ -220,7 +219,11 @@ class Scaler:
             created: list[NodeClaim] = []
             for slot in batch:
                 slot_claims = view.objects.claims_of(slot.name, slot.namespace)
-                claim = self._try_create_claim(slot, request.with_handover(slot, slot_claims), read_at, rejections)
+                if live := next((claim for claim in slot_claims if claim.wants_machine), None):
+                    new_claims.append(self._share(live, "true"))
+                    continue
+                replacing = replace(request, replaces=TakeBack(slot, slot_claims).released_uid)
+                claim = self._try_create_claim(slot, replacing, read_at, rejections)
                 if claim is not None:
                     created.append(claim)
                     new_claims.append(claim)
@@ -229,8 +232,12 @@ class Scaler:
             rejections.extend(str(error) for error in errors_by_uid.values())
             new_claims[:] = [claim for claim in new_claims if claim.uid not in errors_by_uid]
 
+    def _share(self, claim: NodeClaim, value: str | None) -> NodeClaim:
+        """Add the autoscaler's request to the claim of a rollout or a maintenance wake. None removes it."""
+        return patch_metadata(self._client, claim, {"annotations": {names.ANNOTATION_AUTOSCALER_REQUEST: value}})
+
     def _try_create_claim(
-        self, slot: Node, request: ClaimRequest, read_at: float, rejections: list[str]
+        self, slot: Node, request: NewClaim, read_at: float, rejections: list[str]
     ) -> NodeClaim | None:
         """Create a claim. If the slot is unavailable or the request is denied, add to `rejections` and return None."""
         try:
@@ -248,7 +255,10 @@ class Scaler:
         for claim in new_claims:
             try:
                 with time_limit(self._clock, _ROLLBACK_TIMEOUT):
-                    self._factory.release(claim, Reason.CANCELLED_BY_DECREASE)
+                    if source_of(claim) is AUTOSCALER:
+                        self._factory.release(claim, Reason.CANCELLED_BY_DECREASE)
+                    else:
+                        self._share(self._client.get(NodeClaim, claim.name, claim.namespace), None)
             except ApiError as error:
                 log.exception(
                     "failed to roll back a claim after a failed scale-up",
@@ -353,12 +363,10 @@ def _reason_to_keep(view: GroupView, claim: NodeClaim) -> str | None:
     """Return why Cluster Autoscaler must not release the claim, or None if it may."""
     if claim.wants_machine and claim.spec.unsupported_reason:
         return f"its claim {claim.name} cannot be read ({claim.spec.unsupported_reason})"
-    if claim.wants_machine and source_of(claim).kept_by_provider:
-        return f"it is requested by {source_of(claim).description}"
-    slot = view.objects.slots.get(claim.slot_name, claim.namespace)
-    if claim.is_starting_up and slot is not None and carries_request(slot, claim):
-        return "a user has claimed it without an end"  # Deleting the claim would end the manual request.
-    return None
+    record = StoredRequests.read(view.objects.slots.get(claim.slot_name, claim.namespace))
+    # The claim's status may not show a user's latest request yet.
+    others = current_sources(claim) - SCALABLE or ({MANUAL} if record.on or record.scripts else set())
+    return f"it is requested by {min(s.description for s in others)}" if claim.wants_machine and others else None
 
 
 def _creation_order(claim: NodeClaim) -> tuple[str, str]:

@@ -8,20 +8,19 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, time, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.schedule.parser import (
-    Blocks,
+from homelab_autoscaler.schedule.parser import parse_override, parse_schedule, validate_override, validate_spec
+from homelab_autoscaler.schedule.validation import Blocks, FieldError
+from homelab_autoscaler.schedule.window import (
+    SEARCH_HORIZON,
     Calendar,
-    FieldError,
-    parse_override,
-    parse_schedule,
-    validate_override,
-    validate_spec,
+    ScheduleOverride,
+    active_exception,
+    is_window_open,
+    next_change,
 )
-from homelab_autoscaler.schedule.window import SEARCH_HORIZON, active_exception, is_window_open, next_change
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine, ScheduleException
-    from homelab_autoscaler.schedule.parser import ScheduleOverride
     from homelab_autoscaler.schedule.window import WindowChange
 
 _MAX_CACHE_SIZE: Final = 16384

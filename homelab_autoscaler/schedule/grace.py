@@ -1,9 +1,8 @@
-"""Computes three time limits of a ScheduledMachine.
+"""Computes two time limits of a ScheduledMachine.
 
 - The *grace period* is how long pods may keep running after a window closes, before the node is drained. It ends
   early when the node is empty.
 - The *drain timeout* is how long that drain may take.
-- A *skip* is how long a schedule leaves its machine off after a user or the autoscaler ended the claim during a window.
 
 The limits count from timestamps that are stored in objects, so a manager restart or outage does not move a deadline.
 """
@@ -15,7 +14,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.schedule.parser import duration_or_default
-from homelab_autoscaler.schedule.window import is_window_open, next_change
+from homelab_autoscaler.schedule.window import next_change
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -23,7 +22,6 @@ if TYPE_CHECKING:
 
 DEFAULT_TIMEOUT: Final = timedelta(minutes=5)
 """Used if `gracefulShutdownTimeout` or `nodeDrainTimeout` is invalid."""
-MAX_SKIP: Final = timedelta(hours=24)
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,19 +82,3 @@ def drain_timeout(machine: ScheduledMachine) -> timedelta:
     if machine.spec.kill_switch:
         return timedelta()
     return duration_or_default(machine.spec.node_drain_timeout, DEFAULT_TIMEOUT)
-
-
-def skip_until(schedule: ScheduleState, released_at: datetime, now: datetime) -> datetime | None:
-    """Return when the schedule may claim its machine again, after the claim was deliberately ended at `released_at`.
-
-    Returns:
-        The end of the window that was open at `released_at`, but at most 24 hours after `released_at`. None if no
-        window was open then, or if the skip is already over.
-    """
-    if schedule.calendar is None or not is_window_open(schedule.calendar, released_at, schedule.override):
-        return None
-    until = released_at + MAX_SKIP
-    closing = next_change(schedule.calendar, released_at, schedule.override)
-    if closing is not None:
-        until = min(until, closing.at)
-    return until if now < until else None

@@ -10,18 +10,17 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, Mode
-from homelab_api.v2alpha1 import ClaimPhase, Reason
-from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES, source_of
-from homelab_autoscaler.claim.transitions import end_reason
+from homelab_api.fivespot.v1beta1 import Mode
+from homelab_api.v2alpha1 import ClaimPhase
+from homelab_autoscaler.claim.sources import FROM_USERS, SCHEDULE, current_sources
+from homelab_autoscaler.lifecycle.requests import ScheduleLookup
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule, is_on_demand_outside_windows
-from homelab_autoscaler.schedule.grace import skip_until
+from homelab_autoscaler.schedule.grace import drain_timeout
 from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
-    from datetime import datetime
+    from datetime import datetime, timedelta
 
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import NodeClaim
@@ -29,10 +28,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
 ON_DEMAND_UNTIL_THEN: Final = "meanwhile, the machine is on demand"
-_USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
-"""Reasons for a claim's end that mean a user deliberately released the machine."""
-_AUTOSCALER_RELEASE_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
-"""Reasons for a claim's end that mean the autoscaler deliberately released the machine, if the claim was ready."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +37,7 @@ class ClosedSchedule:
     Attributes:
         message: A human-readable explanation, worded to follow `<slot name>: `.
         until: When the next window opens. None if there is none, or if a user must change the spec first.
-        kill_switch: The kill switch is on, so even a claim that is annotated to run outside the window is rejected.
+        kill_switch: The kill switch is on, so even a user's claim is rejected.
         disabled: The schedule is disabled, so no mode allows claims.
         skip_message: Says until when a user has skipped the schedule. Empty if it is not skipped.
     """
@@ -67,7 +62,7 @@ class ClosedSchedule:
         return f"is outside the windows of its schedule ({fix})"
 
 
-class SlotSchedules:
+class SlotSchedules(ScheduleLookup):
     """Answers questions about a slot's schedule. Each method takes all ScheduledMachines that refer to the slot."""
 
     def __init__(self, states: ScheduleStateCache) -> None:
@@ -119,44 +114,20 @@ class SlotSchedules:
             return False
         return self._states.get(schedule, now).is_open
 
-    def is_claim_due(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
-        """Return whether the schedule should claim the machine now.
-
-        After a user deletes the schedule's claim, the schedule does not create another before `status.skipUntil`.
-        """
-        schedules = tuple(schedules)  # They are iterated twice.
+    def drain_timeout(self, schedules: Iterable[ScheduledMachine]) -> timedelta | None:
+        """Return the timeout of a drain that the slot's schedule has caused, or None if it has no schedule."""
         schedule = effective_schedule(schedules)
-        skip_end = schedule.status.skip_until if schedule is not None else None
-        return self.requires_machine(schedules, now) and (skip_end is None or now >= skip_end)
+        return drain_timeout(schedule) if schedule else None
 
-    def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
-        """Return the claim with which a schedule requests the machine now, or None."""
-        schedule, now = effective_schedule(snapshot.schedules), snapshot.now
-        if schedule is None or not self.is_claim_due(snapshot.schedules, now):
-            return None
-        state = self._states.get(schedule, now)
-        released = released_at(schedule, snapshot, now)  # The skip may not be in the schedule's status yet.
-        if state.blocking_error or (released is not None and skip_until(state, released, now) is not None):
-            return None
-        return schedule_request(schedule, snapshot)
-
-    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
-        """Return why a schedule releases this claim, or a new one for None. An invalid schedule releases nothing."""
-        if claim is not None and has_lost_schedule(claim, snapshot.schedules):
-            return "its schedule no longer exists"
-        for deleted in snapshot.schedules:
-            if deleted.deleting and claim is not None and was_created_for(claim, deleted):
-                return f'schedule "{deleted.name}" is being deleted'
-        schedule = effective_schedule(snapshot.schedules)
-        if schedule is None:
+    def why_closed(self, snapshot: SlotSnapshot) -> str:
+        """Return why the schedule forbids other use of the machine now, or "". An invalid schedule ends no claim."""
+        schedule, claim = effective_schedule(snapshot.schedules), snapshot.live_claim
+        if schedule is None or schedule.spec.allows_claims_outside_windows:
             return ""
         state = self._states.get(schedule, snapshot.now)
         is_waiting_for_answer = state.awaits_first_answer and claim is not None and is_started(claim)
-        is_closed = not state.enabled or (
-            state.calendar is not None and not state.in_window and not is_waiting_for_answer
-        )
-        is_exempt = outlasts_window(claim, schedule)
-        return _closed_message(schedule, state) if state.kill_switch or (is_closed and not is_exempt) else ""
+        is_outside = state.calendar is not None and not state.in_window and not is_waiting_for_answer
+        return _closed_message(schedule, state) if state.kill_switch or not state.enabled or is_outside else ""
 
     def next_change_at(self, schedules: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
         """Return when the window next opens or closes, or None if it never does.
@@ -170,76 +141,21 @@ class SlotSchedules:
         return state.change.at if state.change is not None and state.in_effect else None
 
 
-def schedule_request(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot) -> ClaimRequest:
-    """Return the parameters of the schedule's claim."""
-    return ClaimRequest(
-        source=SCHEDULE,
-        max_node_provision_time=snapshot.group.spec.max_node_provision_time if snapshot.group else None,
-        annotations={ANNOTATION_MACHINE_UID: scheduled_machine.uid},
-    )
-
-
-def was_created_for(claim: NodeClaim, scheduled_machine: ScheduledMachine) -> bool:
-    """Return whether the claim was created for this ScheduledMachine."""
-    return claim.metadata.annotations.get(ANNOTATION_MACHINE_UID) == scheduled_machine.uid
-
-
-def has_lost_schedule(claim: NodeClaim, schedules: Iterable[ScheduledMachine]) -> bool:
-    """Return whether the claim was created for a ScheduledMachine that is not among its slot's `schedules`."""
-    is_scheduled = source_of(claim) is SCHEDULE and ANNOTATION_MACHINE_UID in claim.metadata.annotations
-    return is_scheduled and not any(was_created_for(claim, schedule) for schedule in schedules)
-
-
 def is_started(claim: NodeClaim) -> bool:
     """Return whether the claim still wants its machine, which is booting or running."""
     return claim.wants_machine and claim.phase is not ClaimPhase.PENDING
 
 
-def ignores_schedule(claim: NodeClaim) -> bool:
-    """Return whether the claim is annotated to keep its machine on outside the schedule's windows."""
-    return claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
-
-
-def outlasts_window(claim: NodeClaim | None, schedule: ScheduledMachine) -> bool:
-    """Return whether this claim, or a new one of another source for None, may exist outside the schedule's windows."""
-    if claim is not None and ignores_schedule(claim):
-        return True
-    return schedule.spec.allows_claims_outside_windows and (claim is None or source_of(claim) is not SCHEDULE)
+def outlasts_window(claim: NodeClaim, schedule: ScheduledMachine) -> bool:
+    """Return whether the claim has a request that also counts outside the schedule's windows."""
+    others = current_sources(claim) - {SCHEDULE}
+    return bool(others if schedule.spec.allows_claims_outside_windows else others & FROM_USERS)
 
 
 def has_grace_period(snapshot: SlotSnapshot) -> bool:
     """Return whether pods get time to finish after a window. They need none if wake on demand can take over."""
     can_wake = snapshot.group is not None and snapshot.group.spec.wake_on_demand
     return not (can_wake and is_on_demand_outside_windows(snapshot.schedules))
-
-
-def released_at(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime) -> datetime | None:
-    """Return when a user or the autoscaler deliberately ended the claim in `status.claimRef`, or None.
-
-    The schedule then skips the rest of its window instead of claiming the machine again. A claim that ends after the
-    schedule's grace period has started (`shutdown_started_at`) does not count.
-    """
-    claim_ref = scheduled_machine.status.claim_ref
-    if claim_ref is None or scheduled_machine.status.shutdown_started_at is not None:
-        return None
-    claim = next((claim for claim in snapshot.claims if claim.uid == claim_ref.uid), None)
-    last = snapshot.slot.status.last_claim  # A summary that outlives the claim.
-    if claim is not None:
-        if claim.wants_machine:
-            return None
-        reason = claim.status.reason if claim.phase.terminal else end_reason(claim)
-        was_ready = claim.status.ready_at is not None
-        ended_at = claim.metadata.deletion_timestamp or claim.status.finished_at
-    elif last is not None and last.uid == claim_ref.uid:
-        reason = last.reason
-        was_ready = last.reached_ready
-        ended_at = last.scaled_down_at or last.finished_at
-    else:
-        # The claim was deleted before its startup began and left no record. Only its source (`call`) is known.
-        return now if claim_ref.call and SOURCES[claim_ref.call].early_deletion_is_deliberate else None
-    # The end of any other source's claim only means that this source no longer needs the machine.
-    scaled_down = was_ready and reason in _AUTOSCALER_RELEASE_REASONS and claim_ref.call is SCHEDULE.call
-    return ended_at if scaled_down or reason in _USER_RELEASE_REASONS else None
 
 
 def _next_opening(state: ScheduleState) -> datetime | None:

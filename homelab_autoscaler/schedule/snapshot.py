@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api.fivespot.v1beta1 import MachineReason, Mode
-from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.schedule.backend.base import RemovalCause, RemovalRequest
-from homelab_autoscaler.schedule.grace import MAX_SKIP, drain_timeout, grace_period, skip_until
+from homelab_autoscaler.schedule.grace import drain_timeout, grace_period
 from homelab_autoscaler.schedule.table import ScheduleAction, ScheduleInput, ScheduleRule, match_schedule_rule
-from homelab_autoscaler.slot.future_times import is_far_ahead
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine, SpotScheduleStatus
@@ -33,12 +31,10 @@ class ScheduleTimestamps:
     Attributes:
         shutdown_started_at: When the current grace period or removal started.
         grace_ends_at: When the grace period ends.
-        skip_until: Until when the schedule does not claim the machine, even though a window is open.
     """
 
     shutdown_started_at: datetime | None = None
     grace_ends_at: datetime | None = None
-    skip_until: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -109,7 +105,6 @@ def build_schedule_snapshot(
     answer: SpotScheduleStatus | None = None,
 ) -> ScheduleSnapshot:
     """Build the snapshot and select the matching rule."""
-    skip_deadline = _skip_deadline(machine, schedule, observed, now)
     rule = match_schedule_rule(
         ScheduleInput(
             reclaim_requested=observed.reclaim_request is not None,
@@ -119,39 +114,16 @@ def build_schedule_snapshot(
             enabled=schedule.enabled,
             in_window=schedule.in_window or (schedule.awaits_first_answer and observed.is_started),
             on_demand=machine.spec.slot_ref is not None and machine.spec.mode is Mode.ON_DEMAND,
-            skipped=skip_deadline is not None,
             reclaimed=observed.reclaimed,
             returning=observed.returning,
             exists=observed.exists and (schedule.in_window or not observed.outlasts_window),
             terminating=observed.terminating,
         )
     )
-    timestamps = replace(_shutdown_timestamps(machine, schedule, observed, rule, now), skip_until=skip_deadline)
+    timestamps = _shutdown_timestamps(machine, schedule, observed, rule, now)
     return ScheduleSnapshot(
         machine=machine, schedule=schedule, observed=observed, rule=rule, timestamps=timestamps, now=now, answer=answer
     )
-
-
-def _skip_deadline(
-    machine: ScheduledMachine, schedule: ScheduleState, observed: ObservedMachine, now: datetime
-) -> datetime | None:
-    """Return until when the schedule must not claim the machine, or None.
-
-    If a user or the autoscaler deliberately ends the machine's claim, the schedule skips the rest of the window. A spec
-    change or a new manual claim cancels the skip.
-    """
-    status = machine.status
-    source_key = observed.refs.claim.call if observed.refs.claim is not None else None
-    cancelled_by_claim = source_key is not None and SOURCES[source_key].cancels_schedule_skip
-    if status.observed_generation != machine.metadata.generation or cancelled_by_claim:
-        return None
-    if machine.spec.schedule.is_reference and not schedule.in_window:
-        return None  # The end of a schedule provider's window was not known when the skip began.
-    if observed.released_at is not None:
-        return skip_until(schedule, observed.released_at, now)
-    if is_far_ahead(status.skip_until, now + MAX_SKIP):
-        return skip_until(schedule, now.replace(microsecond=0), now)
-    return status.skip_until if status.skip_until is not None and now < status.skip_until else None
 
 
 def _shutdown_timestamps(

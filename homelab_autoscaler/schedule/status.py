@@ -108,7 +108,6 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
         next_cleanup=timestamps.grace_ends_at or _closes_at(schedule),
         last_scheduled_time=observed.requested_at or machine.status.last_scheduled_time,
         shutdown_started_at=timestamps.shutdown_started_at,
-        skip_until=timestamps.skip_until,
         node_ref=refs.node,
         workload_cluster=refs.workload_cluster,
         provider_id=refs.provider_id,
@@ -221,12 +220,6 @@ def _scheduled_in_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Conditio
     text = _provider_text(snapshot, "closes when {} is inactive") or "open with no end time"
     if closing is not None:
         text = f"closes {format_in_zone(closing.at, zone)}"
-    skip_until = snapshot.timestamps.skip_until
-    if skip_until is not None and action is ScheduleAction.WAIT:
-        # The claim was deliberately ended during this window, so the schedule does not request the machine again yet.
-        earlier = " or with the next window" if snapshot.answer is not None else ""
-        text = f"resumes {format_in_zone(skip_until, zone)}{earlier}, because its claim was deleted"
-        return _scheduled(False, MachineReason.CLAIM_RELEASED, text)
     if action is ScheduleAction.STAY_RECLAIMED:
         return _scheduled(False, MachineReason.EMERGENCY_RECLAIM, f"{text}; the machine is reclaimed")
     if action is ScheduleAction.WAIT:

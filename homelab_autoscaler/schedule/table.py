@@ -45,11 +45,10 @@ class ScheduleInput:
         in_window: A window is open, taking exceptions and overrides into account. Also true for a running machine whose
             schedule provider has never answered.
         on_demand: An open window only allows others to claim the machine.
-        skipped: The machine's claim was deliberately ended during the current window.
         reclaimed: The owner has reclaimed the machine.
         returning: The owner has just returned the machine.
         exists: The slot has an active claim, or a Cluster API object of the machine exists. Outside a window, a claim
-            that the mode OnDemandOutsideWindows allows does not count.
+            with another request that counts there is left out.
         terminating: That claim or machine is being removed.
     """
 
@@ -60,7 +59,6 @@ class ScheduleInput:
     enabled: bool = True
     in_window: bool = False
     on_demand: bool = False
-    skipped: bool = False
     reclaimed: bool = False
     returning: bool = False
     exists: bool = False
@@ -73,8 +71,8 @@ class ScheduleInput:
 
     @property
     def due(self) -> bool:
-        """The schedule should request the machine: it is `open`, not on demand, not skipped and not reclaimed."""
-        return self.open and not self.on_demand and not self.skipped and (not self.reclaimed or self.returning)
+        """The schedule should request the machine: it is `open`, not on demand and not reclaimed."""
+        return self.open and not self.on_demand and (not self.reclaimed or self.returning)
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +115,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         ScheduleAction.REMOVE_FOR_DELETION,
         (MachinePhase.SHUTTING_DOWN,),
         "The ScheduledMachine is being deleted.",
-        "delete the schedule's own claim, or drain and delete the Cluster API objects, then remove the finalizer",
+        "end the schedule's request, or drain and delete the Cluster API objects, then remove the finalizer",
     ),
     ScheduleRule(
         "3",
@@ -125,7 +123,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         ScheduleAction.REMOVE_FOR_KILL_SWITCH,
         (MachinePhase.TERMINATED,),
         "The kill switch is on.",
-        "remove the machine without grace period or drain; for a slot, delete all claims",
+        "remove the machine without grace period or drain; for a slot, overrule all requests",
     ),
     ScheduleRule(
         "4",

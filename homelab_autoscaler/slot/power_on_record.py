@@ -72,8 +72,6 @@ class PowerOnRecord(Record):
     """After how many shutdowns in a row the machine came straight back on."""
     had_owner: Flag = False
     """The machine had an owner while it was on. `killIfCommands` disappears together with a deleted schedule."""
-    had_pending_claim: Flag = False
-    """A user's claim for the running machine had no finalizer yet. Deleting such a claim leaves no other trace."""
     overrides: PowerOnState | None = None
     """The manual state that a request to power off has replaced. It applies again if that request is taken back."""
     reclaimed_boot_id: Text = ""

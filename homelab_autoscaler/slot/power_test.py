@@ -1,7 +1,6 @@
 """The annotation that a slot has while `homelab-autoscaler power test` tests a power cycle.
 
-It contains everything that the operator needs to restore the machine's previous state, even if the command is
-interrupted.
+It has a time limit, so the machine returns to its previous state even if the command is interrupted.
 """
 
 from __future__ import annotations
@@ -13,7 +12,6 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.slot.record import Flag, Record, Text, Time
 
 if TYPE_CHECKING:
@@ -25,19 +23,19 @@ _CLOCK_SKEW_ALLOWANCE: Final = timedelta(minutes=1)
 
 @dataclass(frozen=True)
 class PowerTest(Record):
-    """Set by `power test` while it runs, and by `init` on a new slot. The operator then creates the machine's claim."""
+    """Set by `power test` while it runs. It requests the machine, or overrules all requests."""
 
     annotation = f"{names.GROUP}/power-test"
     repaired = True
 
     until: Time
     """When the test ends."""
-    previous_claim_source: Call | None = None
-    """The `spec.request.call` of the claim to create again afterwards. Absent if the machine had no claim."""
+    boots: Flag = False
+    """The test requests the machine now. Otherwise it requires the machine to be off."""
+    was_running: Flag = False
+    """The machine was running before the test, so the operator boots it if the test is interrupted."""
     started_by: Text = ""
     """Who started the test."""
-    untested: Flag = False
-    """Create the claim that keeps the machine on until a test passes, instead of `previousClaimSource`."""
     ignores_logins: Flag = False
     """The user has confirmed the test although the activity check reports logins."""
 
@@ -60,3 +58,9 @@ def passed_test_annotation(slot: Node) -> dict[str, str]:
 def has_passed_test(slot: Node) -> bool:
     """Return whether a test has passed with the slot's current power settings."""
     return passed_test_annotation(slot).items() <= slot.metadata.annotations.items()
+
+
+def find_active_test(slot: Node, now: datetime) -> PowerTest | None:
+    """Return the slot's test if it is still running, otherwise None."""
+    test = PowerTest.read(slot)
+    return test if test is not None and test.is_active(now) else None

@@ -1,4 +1,4 @@
-"""Decides which claims are shed, and what the slot records about them. See docs/design/ups.md."""
+"""Decides which claims are shed. See docs/design/ups.md."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import ClaimPhase, UpsState
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.table import keeps_claim_when_shed
-from homelab_autoscaler.lifecycle.shed_claims import record_for, valid_record
 from homelab_autoscaler.phase import Operation
 
 if TYPE_CHECKING:
@@ -15,7 +14,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
-    from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 
 def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> NodeClaim | None:
@@ -45,9 +43,3 @@ def has_lost_ready_machine(snapshot: SlotSnapshot) -> bool:
     claim = snapshot.owning_claim
     is_ready = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
     return is_ready and not snapshot.is_running
-
-
-def desired_record(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> ShedClaim | None:
-    """Return the record that the slot should have now."""
-    claim = claim_to_shed(snapshot, settings, operator)
-    return record_for(claim) if claim is not None else valid_record(snapshot, operator)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition
 from homelab_api.v2alpha1.demand import WakeOnDemandStatus
-from homelab_autoscaler.demand.idle_claims import is_released_when_idle, release_due_at
+from homelab_autoscaler.demand.idle_claims import has_other_requests, is_candidate, release_due_at
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from homelab_autoscaler.views.models import IdleReport, WakeOnDemandReport
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def idle_report(claim: NodeClaim | None, group: Group | None) -> IdleReport | None:
     """Return when wake on demand releases the claim, or what keeps it. None if wake on demand does not release it."""
-    if claim is None or not claim.wants_machine or not is_released_when_idle(claim, group):
+    if claim is None or not is_candidate(claim, group) or has_other_requests(claim):
         return None
     release_at, condition = release_due_at(claim, group), claim.condition(ClaimCondition.IDLE)
     if condition is None or release_at:

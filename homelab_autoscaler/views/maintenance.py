@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.claim.deadlines import cordon_extension_end
-from homelab_autoscaler.maintenance.plan import next_wake, plan_wakes
+from homelab_autoscaler.maintenance.plan import next_wake, plan_wakes, upgrade_wait_end
 from homelab_autoscaler.maintenance.record import is_wake
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.views.models import MaintenanceReport
@@ -38,7 +37,7 @@ def maintenance_report(
         due=is_due,
         blocked_by=(wake.blocked_by or None) if wake else None,
         running=running is not None,
-        ends_at=running.spec.expires_at if running else None,
-        extended_until=cordon_extension_end(running, snapshot.node, now) if running else None,
+        ends_at=next((entry.until for entry in running.status.requests), None) if running else None,
+        extended_until=upgrade_wait_end(snapshot) if running else None,
         failed=record is not None and record.failures > 0,
     )

@@ -9,18 +9,16 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from homelab_api import names
 from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import DisplayStatus, Group, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
-from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import (
     ADOPTION,
     MAINTENANCE,
     ROLLOUT,
     WAKE_ON_DEMAND,
-    awaits_power_test,
+    current_sources,
     describe_requester,
     source_of,
 )
@@ -36,9 +34,8 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_type
-from homelab_autoscaler.slot.keep_off import find_keep_off
-from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
+from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
 from homelab_autoscaler.util.time_zones import format_in_zone
 from homelab_autoscaler.views.demand import backoff_ends, idle_report, without_repeated_pod
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
@@ -124,11 +121,11 @@ def summarize_slot(
     """Return the row for one slot. `slot_schedules` evaluates whether its schedule's window is open."""
     slot, claim = machine.slot, machine.claim
     reason = _blocking_reason(machine) or _status_reason(machine, slot_schedules)
-    if claim is None and find_claim_to_renew(slot, machine.claims):
+    if claim is None and StoredRequests.read(slot).on and not is_shed(machine):
         # A condition such as Exhausted must not hide that the operator keeps trying.
         waiting = (entry.message for entry in slot.status.conditions if entry.reason == STILL_REQUESTED)
         reason = next(waiting, f"requested by a user; {reason}")
-    idle, shed = idle_report(claim, machine.group), claim is None and ShedClaim.read(slot) is not None
+    idle, shed = idle_report(claim, machine.group), claim is None and is_shed(machine)
     has_read = machine.has_read(NodeClaim, CoreNode)
     maintenance = maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None
     shed_note = "its claim is created again when the pool resumes" if shed else ""
@@ -271,15 +268,13 @@ def _describe_request(machine: MachineObjects) -> str:
     claim = machine.claim
     if claim is None:
         return "the claim has ended" if machine.has_read(NodeClaim) else "the claim could not be read"
-    if awaits_power_test(claim):
+    if StoredRequests.read(machine.slot).untested:
         return f"stays on until `homelab-autoscaler power test {claim.slot_name} --yes` passes"
     request = f"requested by {describe_requester(claim)}"
-    if source_of(claim) is ADOPTION:
-        is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
-        request = "powered on after a power test" if is_restored else "was already running"
-        if not is_restored and claim.status.job_name:
-            request = "powered on again"  # For example after a power cut.
-    expires_at = claim.spec.expires_at
+    if current_sources(claim) == {ADOPTION}:
+        return "powered on again" if claim.status.job_name else "was already running"
+    ends = [entry.until for entry in claim.status.requests if entry.source != WAKE_ON_DEMAND.call]
+    expires_at = max(filter(None, ends)) if ends and all(ends) else None
     return f"{request} until {format_in_zone(expires_at)}" if expires_at else request
 
 
@@ -297,3 +292,8 @@ def with_reported_heartbeat(snapshot: SlotSnapshot) -> SlotSnapshot:
     observed = find_condition(snapshot.slot.status.conditions, SlotCondition.OBSERVED)
     is_alive = snapshot.node and observed and observed.reason == wording.POWER_REASONS[wording.KnownPower.NOT_READY]
     return replace(snapshot, heartbeat=Heartbeat.ALIVE if is_alive else Heartbeat.UNKNOWN)
+
+
+def is_shed(machine: MachineObjects) -> bool:
+    """Return whether a power cut overrules a stored request, which counts again afterwards."""
+    return bool(why_claim_rejected(machine.slot, machine.group)) and StoredRequests.read(machine.slot).has_requests

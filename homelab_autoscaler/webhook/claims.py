@@ -4,18 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.claim.deadlines import is_expired
-from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
-from homelab_autoscaler.claim.takeover import Takeover
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim
+from homelab_autoscaler.claim.sources import AUTOSCALER, AUTOSCALER_NAME, MANUAL, source_of
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
-from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
-from homelab_autoscaler.slot.keep_off import why_kept_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.requests import why_kept_off
 from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
@@ -69,10 +65,8 @@ class ClaimValidator:
             FieldCause(path, f"Invalid value: {text}", "FieldValueInvalid")
             for path, text in invalid_claim_fields(claim)
         ]
-        if not causes and self._discards_shed_claim(claim):
-            return allow()
         causes += [*self._validate_slot(claim), *self._validate_expiry(claim)]
-        if not causes:
+        if not causes and claim.is_applied:
             causes += self._validate_schedule(claim)
         warnings = [] if claim.spec.deadline_at else [NO_DEADLINE_WARNING]
         if claim.spec.deadline_at and claim.spec.deadline_at <= self._now():
@@ -80,19 +74,11 @@ class ClaimValidator:
                 f'spec.deadlineAt "{format_time(claim.spec.deadline_at)}" has passed, so this claim fails without '
                 "powering the machine on. Create the claim again with a later time, or without the field"
             )
-        if source_of(claim) is AUTOSCALER and claim.spec.requested_by != AUTOSCALER.requested_by:
+        if source_of(claim) is AUTOSCALER and claim.spec.requested_by != AUTOSCALER_NAME:
             warnings.append(SCALE_DOWN_WARNING)
         if causes:
             return reject(causes, warnings)
         return allow(*warnings)
-
-    def _discards_shed_claim(self, claim: NodeClaim) -> bool:
-        """Return whether this is the expired successor with which `unclaim` discards a shed claim."""
-        slot = self._get_slot(claim.namespace, claim.slot_name)
-        record = ShedClaim.read(slot) if slot else None
-        if record is None or claim.predecessor_uid != record.claim_uid or not is_expired(claim, self._now()):
-            return False
-        return not any(other.active for other in self._claims_of_slot(claim.namespace, claim.slot_name))
 
     def _validate_slot(self, claim: NodeClaim) -> Iterable[FieldCause]:
         slot = self._get_slot(claim.namespace, claim.slot_name)
@@ -110,28 +96,25 @@ class ClaimValidator:
         if rejection := why_kept_off(slot, self._now()) or why_claim_rejected(slot, group):
             yield FieldCause("spec.slotRef", f"Forbidden: {rejection}", "FieldValueForbidden")
         others = [other for other in self._claims_of_slot(claim.namespace, slot.name) if other.name != claim.name]
-        if Takeover(slot, others).claim_blocking_users:
+        if not _may_replace(claim, TakeBack(slot, others)):
             yield FieldCause(
                 "spec.slotRef",
-                f'Forbidden: slot "{slot.name}" already has an active NodeClaim. A slot can have only one, so use '
-                f"that claim or delete it first. Run `homelab-autoscaler explain {slot.name}` to see it",
+                f'Forbidden: slot "{slot.name}" already has an active NodeClaim. A slot can have only one. To add '
+                f"your request to that claim, run `homelab-autoscaler claim {slot.name}`",
                 "FieldValueForbidden",
             )
 
     def _validate_schedule(self, claim: NodeClaim) -> Iterable[FieldCause]:
-        """Reject a claim outside the schedule's windows, unless it has the outside-window annotation."""
+        """Reject a claim outside the schedule's windows, unless it is a user's."""
         closed_schedule = self._closed_schedule_of_slot(claim.namespace, claim.slot_name)
         if closed_schedule is None:
             return
-        if closed_schedule.kill_switch:  # The annotation cannot override the kill switch.
+        if closed_schedule.kill_switch:
             reason = "the kill switch of its schedule is on"
-        elif ignores_schedule(claim):
+        elif source_of(claim) is MANUAL:
             return
         else:
-            reason = (
-                "its schedule has no open window. To claim it anyway, annotate the claim with "
-                f'{ANNOTATION_OUTSIDE_WINDOW}="true"'
-            )
+            reason = f'its schedule has no open window. To claim it anyway, set spec.request.call to "{MANUAL.call}"'
         text = (
             f'Forbidden: slot "{claim.slot_name}" cannot be claimed: {reason}. Run `homelab-autoscaler explain '
             f"{claim.slot_name}` for details"
@@ -147,3 +130,14 @@ class ClaimValidator:
                 f"{format_time(now)}). Omit the field to keep the claim until you delete it"
             )
             yield FieldCause("spec.expiresAt", text, "FieldValueInvalid")
+
+
+def _may_replace(claim: NodeClaim, take_back: TakeBack) -> bool:
+    """Return whether the new claim may be created although the slot may have an active one."""
+    other = take_back.claim
+    if other is None or not other.active or claim.replaced_uid == other.uid:
+        return True
+    if other.deleting:
+        return take_back.awaits_next_boot or not take_back.may_have_sent
+    # A manifest from Git would otherwise be rejected for as long as anything else keeps the machine on.
+    return claim.is_applied and source_of(claim) is MANUAL and other.phase is ClaimPhase.READY and not other.is_applied

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.schedule.parser import FieldError
+    from homelab_autoscaler.schedule.validation import FieldError
 
 
 class ScheduledMachineValidator:

@@ -19,9 +19,9 @@ from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, Field
 from homelab_autoscaler.schedule.validation import Blocks, FieldError, pattern_warnings, validate_patterns
 from homelab_autoscaler.slot.depends_on import describe_cycle
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
-from homelab_autoscaler.slot.keep_off import KeepOff, unreadable_keep_off
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.slot.node_slots import node_slots
+from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, conflicting_taints, describe_hidden_taints
 from homelab_autoscaler.webhook.rejection import reject
 from homelab_autoscaler.webhook.scheduled_machines import new_causes
@@ -99,7 +99,7 @@ class SlotValidator:
             *_validate_devices(conflicts, old),
             *new_causes(_address_errors(slot), _address_errors(old)),
             *new_causes(self._probe_errors(slot), self._probe_errors(old)),
-            *new_causes(_keep_off_errors(slot), _keep_off_errors(old)),
+            *new_causes(_requests_errors(slot), _requests_errors(old)),
             *_validate_activity_check(slot, old),
             *self._validate_hosts(slot, old),
             *self._validate_taints(slot, old),
@@ -259,11 +259,11 @@ def _address_errors(slot: Node | None) -> list[FieldError]:
     ]
 
 
-def _keep_off_errors(slot: Node | None) -> list[FieldError]:
-    if slot is None or not unreadable_keep_off(slot):
+def _requests_errors(slot: Node | None) -> list[FieldError]:
+    if slot is None or not why_unreadable(slot):
         return []
-    key = KeepOff.annotation
-    fix = 'use "true" or an end time such as 2030-01-31T18:00:00Z. To allow boots, remove the annotation'
+    key = StoredRequests.annotation
+    fix = """use the commands `claim` and `keep-off`, or a value such as {"off":{"until":"2030-01-31T18:00:00Z"}}"""
     return [FieldError(f"metadata.annotations[{key}]", slot.metadata.annotations[key], fix, Blocks.NOTHING)]
 
 

@@ -216,7 +216,7 @@ def test_field_deleted_in_git_disappears_after_init(argo, world, name, sync_opti
     assert world.client.get(Group, name, POOLS_NAMESPACE).spec.wake_on_demand is None
     assert world.pool().slot(name).spec.watts is None
 
-    # The same applies to a field that a second run adds after the takeover.
+    # The same applies to a field that a second run adds after the take_back.
     init("--activity-check", "activityCheck.host=127.0.0.1", "activityCheck.hostKey=ssh-ed25519 AAAAC3NzaC1lZDI1NTE5")
     argo.push(name)
     assert world.pool().slot(name).spec.activity_check

@@ -47,6 +47,7 @@ from homelab_api.v2alpha1.nodeclaim import (
 from homelab_api.v2alpha1.nodereclaim import NodeReclaim, NodeReclaimSpec, NodeReclaimStatus
 from homelab_api.v2alpha1.pod import EnvVar, MinimalPodSpec, ResourceRequirements, Toleration, Volume
 from homelab_api.v2alpha1.power import SlotPower
+from homelab_api.v2alpha1.request import RequestStatus
 from homelab_api.v2alpha1.ups import NutServer, Ups, UpsState, UpsStatus
 
 __all__ = [
@@ -84,6 +85,7 @@ __all__ = [
     "PowerState",
     "Pricing",
     "Reason",
+    "RequestStatus",
     "ReclaimCondition",
     "ReclaimPhase",
     "ReclaimSource",

@@ -43,12 +43,16 @@ _ACTIVE_PHASES = frozenset({ClaimPhase.PENDING, ClaimPhase.BOOTING, ClaimPhase.R
 
 
 class Call(StrEnum):
-    """Source of a NodeClaim."""
+    """Source of a request for a machine."""
 
     INCREASE_SIZE = "IncreaseSize"
     """Cluster Autoscaler, or a user who lets Cluster Autoscaler scale the machine down."""
     MANUAL = "Manual"
     """A user."""
+    SCRIPT = "Script"
+    """A command that runs with `claim MACHINE -- COMMAND`."""
+    POWER_TEST = "PowerTest"
+    """A power test, or the wait for the first one."""
     SCHEDULE = "Schedule"
     """A ScheduledMachine whose window is open."""
     ADOPT = "Adopt"

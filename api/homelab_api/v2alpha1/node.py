@@ -46,6 +46,7 @@ from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL, MinimalPodSpec
 from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, ActivityCheck, Sleep, SlotPower
 from homelab_api.v2alpha1.probe import Probe, ProbeStatus
+from homelab_api.v2alpha1.request import RequestList
 
 Name = Annotated[str, Bounds(max_length=253)]
 
@@ -334,6 +335,8 @@ class SlotStatus(KubeModel):
     """Lifecycle phase of the slot. `displayStatus` is more precise."""
     claim: Name = ""
     """Name of the active claim, if any."""
+    requests: RequestList = Field(default_factory=list)
+    """All requests for the machine, including those that are overruled."""
     last_claim: LastClaim | None = None
     """Summary of the most recently finished claim."""
     last_transition_time: Time | None = None

@@ -13,6 +13,7 @@ from homelab_api.partial import LOOKUP_NAME, UNKNOWN_NAME, Spec, TolerantObject
 from homelab_api.schema import ANY_STRING, Bounds, CelRule, GroupName, ListType, immutable, max_duration
 from homelab_api.v2alpha1.energy import ClaimEnergy
 from homelab_api.v2alpha1.enums import Call, ClaimPhase, Reason
+from homelab_api.v2alpha1.request import RequestList
 
 
 class SlotRef(KubeModel):
@@ -59,7 +60,7 @@ MAX_DRAIN_TIMEOUT: Final = timedelta(hours=24)
 
 
 class NodeClaimRequest(KubeModel):
-    """The request that a claim was created for."""
+    """The first request, for which the claim was created. `status.requests` lists the current ones."""
 
     call: Annotated[Call, immutable("spec.request.call", _RECREATE_HINT)]
     """Source of the claim. Use `Manual` to keep the machine on until you delete the claim. Immutable."""
@@ -76,8 +77,7 @@ class NodeClaimSpec(Spec):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
-            "!has(self.expiresAt) || !has(self.request) || "
-            "self.request.call in ['Manual', 'ManualPowerOn', 'Maintenance']",
+            "!has(self.expiresAt) || !has(self.request) || self.request.call == 'Manual'",
             "spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt",
             # This message leaves out the value of expiresAt. The API server cannot bound the length of a timestamp
             # converted to a string, and would reject the CRD.
@@ -95,7 +95,7 @@ class NodeClaimSpec(Spec):
     request: NodeClaimRequest
     """The source of the claim and its pool."""
     requested_by: Annotated[str | None, Bounds(max_length=256)] = None
-    """Who requested the machine, as free text. A passed power test ends a claim by `homelab-autoscaler init`."""
+    """Who requested the machine, as free text."""
     requested_at: Time | None = None
     """When the machine was requested."""
     deadline_at: Time | None = None
@@ -104,7 +104,7 @@ class NodeClaimSpec(Spec):
     Without a deadline, a startup that never begins blocks the slot indefinitely.
     """
     expires_at: Time | None = None
-    """When a Manual, ManualPowerOn or Maintenance claim ends. If omitted, the claim lasts until it is deleted."""
+    """When the request of a Manual claim that you create ends. If omitted, it lasts until you delete the claim."""
     max_node_provision_time: Annotated[Duration | None, max_duration()] = None
     """The pool's `maxNodeProvisionTime` when the claim was created."""
     ttl_seconds_after_finished: Annotated[int, Bounds(minimum=0, maximum=_MAX_INT32)] = 3600
@@ -158,6 +158,10 @@ class NodeClaimStatus(KubeModel):
     """When the claim ended."""
     energy: ClaimEnergy | None = None
     """Energy used for the claim. Set when the claim ends. Absent if the claim never had the machine."""
+    requests: RequestList = Field(default_factory=list)
+    """The requests that keep the claim alive. A claim that has ended keeps its last list."""
+    used_by_pods: bool = False
+    """A pod has needed the machine during this claim, so the pool's idle timeout applies."""
     stray_pod: StrayPod | None = None
     """Set while wake on demand keeps the machine on only for pods that did not wake it."""
     conditions: Conditions = Field(default_factory=list)
@@ -237,14 +241,14 @@ class NodeClaim(TolerantObject):
         return self.active or self.committed
 
     @property
-    def is_successor(self) -> bool:
-        """Whether the claim was created in a handover, or to renew a manual request."""
-        return self.predecessor_uid is not None
+    def is_applied(self) -> bool:
+        """Whether a user or a tool has created the claim, and not the operator."""
+        return names.ANNOTATION_CREATE_ID not in self.metadata.annotations
 
     @property
-    def predecessor_uid(self) -> str | None:
-        """The UID of the active claim that a successor replaces, or "" if there was none. None for other claims."""
-        return self.metadata.annotations.get(names.ANNOTATION_HANDOVER_FROM)
+    def replaced_uid(self) -> str:
+        """The UID of the released claim whose shutdown this claim takes back, or ""."""
+        return self.metadata.annotations.get(names.ANNOTATION_REPLACES, "")
 
     def condition(self, condition_type: str) -> Condition | None:
         """Return the condition of the given type, or None."""

@@ -509,11 +509,6 @@ spec:
                 type: string
                 format: date-time
                 maxLength: 64
-              skipUntil:
-                description: The machine is not claimed again before this time, because its claim was deleted manually.
-                type: string
-                format: date-time
-                maxLength: 64
               nodeRef:
                 description: The machine's node.
                 type: object
@@ -657,6 +652,8 @@ spec:
                     enum:
                     - IncreaseSize
                     - Manual
+                    - Script
+                    - PowerTest
                     - Schedule
                     - Adopt
                     - ManualPowerOn
@@ -1355,11 +1352,6 @@ spec:
                 type: string
                 format: date-time
                 maxLength: 64
-              skipUntil:
-                description: The machine is not claimed again before this time, because its claim was deleted manually.
-                type: string
-                format: date-time
-                maxLength: 64
               nodeRef:
                 description: The machine's node.
                 type: object
@@ -1503,6 +1495,8 @@ spec:
                     enum:
                     - IncreaseSize
                     - Manual
+                    - Script
+                    - PowerTest
                     - Schedule
                     - Adopt
                     - ManualPowerOn

@@ -96,6 +96,8 @@ spec:
                     enum:
                     - IncreaseSize
                     - Manual
+                    - Script
+                    - PowerTest
                     - Schedule
                     - Adopt
                     - ManualPowerOn
@@ -139,8 +141,7 @@ spec:
                 - call
                 - group
               requestedBy:
-                description: Who requested the machine, as free text. A passed power test ends a claim by `homelab-autoscaler
-                  init`.
+                description: Who requested the machine, as free text.
                 type: string
                 maxLength: 256
               requestedAt:
@@ -157,8 +158,8 @@ spec:
                 format: date-time
                 maxLength: 64
               expiresAt:
-                description: When a Manual, ManualPowerOn or Maintenance claim ends. If omitted, the claim lasts
-                  until it is deleted.
+                description: When the request of a Manual claim that you create ends. If omitted, it lasts until
+                  you delete the claim.
                 type: string
                 format: date-time
                 maxLength: 64
@@ -201,8 +202,7 @@ spec:
             - slotRef
             - request
             x-kubernetes-validations:
-            - rule: '!has(self.expiresAt) || !has(self.request) || self.request.call in [''Manual'', ''ManualPowerOn'',
-                ''Maintenance'']'
+            - rule: '!has(self.expiresAt) || !has(self.request) || self.request.call == ''Manual'''
               message: 'spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt'
               messageExpression: '''spec.expiresAt is only allowed if spec.request.call is "Manual", not "'' + self.request.call
                 + ''": remove expiresAt'''
@@ -302,6 +302,41 @@ spec:
                     - measured
                     - estimated
                     - mixed
+              requests:
+                description: The requests that keep the claim alive. A claim that has ended keeps its last list.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    source:
+                      description: One of the values of a claim's `spec.request.call`.
+                      type: string
+                      maxLength: 1024
+                    requester:
+                      description: Who or what requests the machine, for example `a user (alice)`.
+                      type: string
+                      maxLength: 1024
+                    until:
+                      description: When the request ends, if that is known.
+                      type: string
+                      format: date-time
+                      maxLength: 64
+                    end:
+                      description: What ends a request without `until`, for example `until the command exits`.
+                      type: string
+                      maxLength: 1024
+                    wakes:
+                      description: Whether the request powers the machine on. Otherwise it only keeps a running
+                        machine on.
+                      type: boolean
+                    overruledBy:
+                      description: Why the request does not count now, for example a power cut.
+                      type: string
+                      maxLength: 1024
+                x-kubernetes-list-type: atomic
+              usedByPods:
+                description: A pod has needed the machine during this claim, so the pool's idle timeout applies.
+                type: boolean
               strayPod:
                 description: Set while wake on demand keeps the machine on only for pods that did not wake it.
                 type: object

@@ -5886,6 +5886,38 @@ spec:
                 description: Name of the active claim, if any.
                 type: string
                 maxLength: 253
+              requests:
+                description: All requests for the machine, including those that are overruled.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    source:
+                      description: One of the values of a claim's `spec.request.call`.
+                      type: string
+                      maxLength: 1024
+                    requester:
+                      description: Who or what requests the machine, for example `a user (alice)`.
+                      type: string
+                      maxLength: 1024
+                    until:
+                      description: When the request ends, if that is known.
+                      type: string
+                      format: date-time
+                      maxLength: 64
+                    end:
+                      description: What ends a request without `until`, for example `until the command exits`.
+                      type: string
+                      maxLength: 1024
+                    wakes:
+                      description: Whether the request powers the machine on. Otherwise it only keeps a running
+                        machine on.
+                      type: boolean
+                    overruledBy:
+                      description: Why the request does not count now, for example a power cut.
+                      type: string
+                      maxLength: 1024
+                x-kubernetes-list-type: atomic
               lastClaim:
                 description: Summary of the most recently finished claim.
                 type: object

@@ -8,19 +8,19 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from homelab_api.meta import KubeObject, parse_duration
+from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import (
     DisplayStatus,
     Group,
     Node,
     NodeClaim,
     SlotCondition,
+    SlotPhase,
 )
-from homelab_autoscaler.actions import claims, keep_offs, pool_claims
-from homelab_autoscaler.actions.errors import ClosedWindowError, NotClaimedError
-from homelab_autoscaler.actions.needs import find_need
+from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions.errors import NotClaimedError
 from homelab_autoscaler.actions.times import parse_future_time
-from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, describe_requester, source_of
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, current_sources, describe_requester
 from homelab_autoscaler.cli import child_process, script
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
@@ -38,17 +38,17 @@ from homelab_autoscaler.cli.wait import (
     TimeoutOption,
     actor_for,
     apply_to_each,
-    is_ready,
     machine_goal,
     print_outcome,
+    ready_goal,
     wait_seconds,
 )
 from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
-from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
+from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.power_off import why_stays_on
 
@@ -82,9 +82,7 @@ def claim(
         str | None,
         typer.Option(metavar="TIME", help="Release the claim at this local time (18:00) or RFC 3339 timestamp."),
     ] = None,
-    force: Annotated[
-        bool, typer.Option("--force", help="Claim the machine even outside the windows of its schedule.")
-    ] = False,
+    _force: Annotated[bool, typer.Option("--force", hidden=True)] = False,  # Existing scripts pass it.
     wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are ready, and show progress.")] = False,
     timeout: TimeoutOption = None,
     command: Annotated[list[str] | None, typer.Option(hidden=True)] = None,
@@ -94,16 +92,14 @@ def claim(
 ) -> None:
     """Power on machines and keep them on until you run `unclaim`, even if they are idle.
 
-    If the claim fails, for example in a power cut, the operator claims the machine again.
+    This also applies outside the windows of a schedule. If a machine goes down or a boot fails, the operator tries again.
+    With --for or --until, the request ends automatically. The command replaces an earlier `claim` or `keep-off`.
 
-    With --for or --until, the claim expires automatically and is not renewed. If you have already claimed the machine,
-    the command changes when that claim expires. If you name a machine that is kept off, the keep-off ends.
-
-    With --pool, your existing claims are extended if necessary, but not shortened. If a machine cannot be claimed, for
-    example because it is kept off or reclaimed, the command claims the others and then exits with code 1.
+    With --pool, a machine that is kept off or reclaimed is left out. The command claims the others and then exits with
+    code 1.
 
     With -- COMMAND, this waits until the machines are ready, runs COMMAND on your computer, and exits with its code.
-    The claim expires within five minutes after that, unless it was longer. If a machine is kept off or does not become
+    The machines stay on for one more minute, or longer for other requests. If a machine is kept off or does not become
     ready, COMMAND is not run and the exit code is 1. If COMMAND is not found, it is 127.
 
     Examples:
@@ -128,21 +124,14 @@ def claim(
     with open_cluster(kubeconfig, context, namespace) as cluster:
         slots = _list_pool(cluster, pool) if pool else [cluster.find(Node, name) for name in machines or ()]
         if command and seconds:
-            raise typer.Exit(script.run(cluster, slots, command, seconds, force=force))
+            raise typer.Exit(script.run(cluster, slots, command, seconds))
         expires_at = _parse_expiry(duration, until, cluster.clock.now())
 
         def claim_slot(slot: Node) -> Goal:
-            # `--wait` alone waits for an existing claim and keeps its expiry.
-            existing = claims.find_manual_claim(cluster.client, slot) if seconds and not expires_at else None
-            if existing and source_of(existing) is MANUAL and not (pool or awaits_power_test(existing)):
-                return machine_goal(slot, "ready", partial(is_ready, cluster, existing))
-            try:
-                outcome = (pool_claims if pool else claims).claim(actor_for(cluster), slot, expires_at, force=force)
-            except ClosedWindowError as error:
-                raise CommandError(f"{error} Use --force to claim it anyway.") from error
+            outcome = claims.claim(actor_for(cluster), slot, expires_at, replaces_off=not pool)
             print_outcome(outcome)
-            assert outcome.written is not None
-            return machine_goal(slot, "ready", partial(is_ready, cluster, outcome.written))
+            assert isinstance(outcome.written, Node)
+            return ready_goal(cluster, outcome.written)
 
         apply_to_each(cluster, slots, claim_slot, seconds)
 
@@ -208,12 +197,12 @@ def unclaim(
         bool,
         typer.Option(
             "--force",
-            help="Power off even a machine that is needed or in use, and ignore PodDisruptionBudgets. Can lose data.",
+            help="Like `keep-off`, but do not wait for use or PodDisruptionBudgets. Can lose data.",
         ),
     ] = False,
     _yes: Annotated[bool, typer.Option("--yes", "-y", hidden=True)] = False,  # Existing scripts pass it.
     wait: Annotated[
-        bool, typer.Option("--wait", help="Wait until the machines are off or taken over, and show progress.")
+        bool, typer.Option("--wait", help="Wait until the machines are off or released, and show progress.")
     ] = False,
     timeout: TimeoutOption = None,
     kubeconfig: KubeconfigOption = None,
@@ -222,10 +211,9 @@ def unclaim(
 ) -> None:
     """Release machines that you no longer need. The operator drains them and powers them off.
 
-    A machine stays on if its schedule needs it, or a pod does in a pool with wake on demand or Cluster Autoscaler.
-    To power it off anyway, use `keep-off`. A claim that a power cut has interrupted is not restored.
-
-    With --pool, a machine also stays on if you have claimed it by name.
+    This ends a `claim`, a `keep-off`, an adoption and the wait for a power test. A machine stays on for its other
+    requests, such as a pod, a schedule or a running command, and the command lists them. To power it off anyway, use
+    `keep-off`. With --pool, only a `claim` ends.
 
     Examples:
         # Release two machines and wait for the result
@@ -242,61 +230,53 @@ def unclaim(
         raise UsageError("--pool and --force cannot be used together. Name the machines whose drain you want to force.")
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        if pool:
-            apply_to_each(cluster, _list_pool(cluster, pool), partial(_release_pool_claim, cluster), seconds)
-        else:
-            targets = [_find_claim_or_slot(cluster, name) for name in machines or ()]
-            apply_to_each(cluster, targets, partial(_release, cluster, force=force), seconds)
+        slots = _list_pool(cluster, pool) if pool else [_find_slot(cluster, name) for name in machines or ()]
+        action = (
+            partial(_keep_off, cluster, None, force=True) if force else partial(_release, cluster, only_on=bool(pool))
+        )
+        apply_to_each(cluster, slots, action, seconds)
 
 
-def _release_pool_claim(cluster: Cluster, slot: Node) -> Goal | None:
-    outcome = pool_claims.release(actor_for(cluster), slot)
-    if outcome.written and (need := find_need(actor_for(cluster), slot)) and need.is_certain:
-        outcome.messages = [f"{slot.name} is released, and stays on for {need.description}"]
-    print_outcome(outcome)
-    return _release_goal(slot, outcome.written) if outcome.written else None
-
-
-def _release_goal(slot: Node, released: KubeObject | None) -> Goal:
-    """Return the goal that the machine is off, or that another claim has taken it over."""
-    if reason := why_stays_on(slot):
-        uid = released.uid if released else ""
-        state = f"released. It is not powered off, because {reason}"
-        goal = machine_goal(slot, "released", lambda machine: machine.claim is None or machine.claim.uid != uid)
-        return replace(goal, describe=lambda _: state)
+def _release_goal(slot: Node) -> Goal:
+    """Return the goal that the operator has seen the release, and the machine is off or stays on for another reason."""
+    reason = why_stays_on(slot, by_user=False)
 
     def is_reached(machine: MachineObjects) -> bool:
-        current = machine.claim
-        if current is None or not current.wants_machine or find_keep_off(machine.slot, machine.at):
-            return _is_off(machine)
-        return released is None or current.uid != released.uid
+        status, claim = machine.slot.status, machine.claim
+        if any(entry.source == MANUAL.call for entry in status.requests) and not StoredRequests.read(machine.slot).on:
+            return False
+        if claim is not None and claim.wants_machine:
+            cleared = ADOPTION in current_sources(claim) and not StoredRequests.read(machine.slot).adopted
+            return any(not entry.overruled_by for entry in status.requests) and not cleared
+        return claim is None if reason else _is_off(machine)
 
     def describe(snapshot: PoolSnapshot) -> str:
         machine = find_machine(snapshot, slot.namespace, slot.name)
-        return f"taken over by {describe_requester(machine.claim)}" if machine and machine.claim else "off"
+        if machine and machine.claim:
+            return f"still requested by {describe_requester(machine.claim)}"
+        return f"released. It is not powered off, because {reason}" if reason else "off"
 
     return replace(machine_goal(slot, "off", is_reached), describe=describe)
 
 
-def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
-    """Return the active claim with this name, or else the slot with this name."""
+def _find_slot(cluster: Cluster, name: str) -> Node:
+    """Return the slot of the active claim with this name, or else the slot with this name."""
     active = [candidate for candidate in cluster.search(NodeClaim, name) if candidate.active]
-    return cluster.select_one(name, active) if active else cluster.find(Node, name)
+    return cluster.find(Node, cluster.select_one(name, active).slot_name if active else name)
 
 
-def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal | None:
-    slot = claims.find_slot(cluster.client, target)
+def _release(cluster: Cluster, slot: Node, *, only_on: bool) -> Goal | None:
     try:
-        outcome = claims.release(actor_for(cluster), target, force=force)
+        print_outcome(claims.release(actor_for(cluster), slot, only_on=only_on))
     except NotClaimedError as error:
-        explain = cluster.command("explain", target.name)
-        raise CommandError(f"{error} If it is still on, run `{explain}` to see why.") from error
-    print_outcome(outcome)
-    if slot is None:
-        return None
-    return (
-        machine_goal(slot, "off", _is_off) if force and not why_stays_on(slot) else _release_goal(slot, outcome.written)
-    )
+        if only_on:
+            typer.echo(str(error))
+            return None
+        if slot.status.phase is not SlotPhase.DRAINING:
+            explain = cluster.command("explain", slot.name)
+            raise CommandError(f"{error} If it is still on, run `{explain}` to see why.") from error
+        typer.echo(f"{slot.name} is already released; see `{cluster.command('explain', slot.name)}`")
+    return _release_goal(slot)
 
 
 def _is_off(machine: MachineObjects) -> bool:
@@ -369,13 +349,13 @@ def keep_off(
         )
 
 
-def _keep_off(cluster: Cluster, until: datetime | None, slot: Node) -> Goal:
-    print_outcome(keep_offs.keep_off(replace(actor_for(cluster), name=_username(cluster)), slot, until))
+def _keep_off(cluster: Cluster, until: datetime | None, slot: Node, *, force: bool = False) -> Goal:
+    print_outcome(claims.keep_off(replace(actor_for(cluster), name=_username(cluster)), slot, until, force=force))
     return machine_goal(slot, "off", _is_off)
 
 
 def _undo_keep_off(cluster: Cluster, slot: Node) -> None:
-    print_outcome(keep_offs.undo_keep_off(actor_for(cluster), slot))
+    print_outcome(claims.undo_keep_off(actor_for(cluster), slot))
 
 
 def _username(cluster: Cluster) -> str:

@@ -8,12 +8,11 @@ from __future__ import annotations
 
 import json
 from contextlib import suppress
-from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import JsonPatch, PatchTestError
-from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
@@ -38,22 +37,22 @@ def find_gitops_tool(obj: KubeObject) -> str | None:
 
 def create_from_file(installation: Installation, kind: type[KubeObject], body: JsonObject) -> None:
     """Create a Group or slot. The machine of a slot, if it is running, stays on until its power test passes."""
-    namespace, now = installation.namespace, installation.clock.now()
+    namespace = installation.namespace
     annotations = body["metadata"].get("annotations", {}) | {LAST_APPLIED: json.dumps(body)}
     is_running = kind is Node and installation.needs_keeping_on(Node.from_json(body))
     if is_running:
         # One write creates the slot and requests its claim, so an interrupt cannot separate them.
-        annotations |= PowerTest(now - timedelta(seconds=1), untested=True).to_annotation()
+        annotations |= {StoredRequests.annotation: '{"untested": true}'}
     metadata = body["metadata"] | {"annotations": annotations}
     installation.as_kubectl.create_json(kind, body | {"metadata": metadata}, namespace)
     if is_running:
-        # The request is not in Git, so a takeover would remove it. Changing its value makes the CLI its owner.
-        path = f"/metadata/annotations/{PowerTest.annotation.replace('/', '~1')}"
+        # The request is not in Git, so a GitOps tool would remove it. Changing its value makes the CLI its owner.
+        path = f"/metadata/annotations/{StoredRequests.annotation.replace('/', '~1')}"
         operations = [
-            {"op": "test", "path": path, "value": annotations[PowerTest.annotation]},
-            {"op": "replace", "path": path, "value": PowerTest(now, untested=True).serialize()},
+            {"op": "test", "path": path, "value": annotations[StoredRequests.annotation]},
+            {"op": "replace", "path": path, "value": StoredRequests(untested=True).serialize()},
         ]
-        with suppress(PatchTestError):  # The operator has already created the claim.
+        with suppress(PatchTestError):  # The operator has already changed it.
             installation.client.patch(Node, metadata["name"], namespace, JsonPatch(operations))
 
 

@@ -5,17 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.manual_request import carries_request
-from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
-from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
+from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -67,14 +65,10 @@ def print_remaining_tests(session: Session, slots: Sequence[Node]) -> None:
     client, namespace = session.installation.client, session.installation.namespace
     current = (client.get(Node, slot.name, namespace) for slot in slots)
     for slot in (slot for slot in current if not has_passed_test(slot)):
-        test, claims = PowerTest.read(slot), list_claims_for_slots(client, namespace, {slot.name})
-        requests = [claim for claim in claims if claim.wants_machine or carries_request(slot, claim)]
-        if any(map(awaits_power_test, requests)):
+        if StoredRequests.read(slot).untested:
             state = f"The operator keeps {slot.name} on until its power test passes"
         elif not slot.spec.has_shutdown:
             state = f"To test that {slot.name} wakes, first suspend it or shut it down"
-        elif test and test.untested:
-            state = f"The operator completes the power cycle of {slot.name}, then keeps it on until a test passes"
         else:
             state = f"Warning: {slot.name} has not passed a power test, and the operator does not wait for one"
         session.terminal.print(f"\n{state}. While you can reach its power button, run:")

@@ -1,11 +1,8 @@
-"""The checks for an active claim: immediate failures, attempts, pauses, expiry, shedding, heartbeat and deadline.
-
-A claim has two time limits. It fails if it is not ready by its *deadline* (`spec.deadlineAt`). It stops requesting its
-machine at its *expiry* (`spec.expiresAt`).
-"""
+"""The checks for an active claim: immediate failures, attempts, pauses, heartbeat and deadline."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -16,38 +13,26 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import Condition, format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import next_attempt
-from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_past_deadline
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.deadlines import is_past_deadline
+from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.claim.validation import invalid_claim_fields
-from homelab_autoscaler.controllers.claim.cleanup import (
-    claims_to_summarize,
-    complete_expired,
-    complete_kept_off,
-    complete_shed,
-    reconcile_deleting,
-    record_summary,
-)
+from homelab_autoscaler.controllers.claim.cleanup import claims_to_summarize, reconcile_deleting, record_summary
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_requests
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.intent import Intent, Release, expiry_intent
+from homelab_autoscaler.lifecycle.next_claim import has_new_user_request
 from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
-from homelab_autoscaler.lifecycle.startup.earlier_boot import awaits_earlier_boot, earlier_boot_deadline
+from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.lock import SlotLocks
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
     from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
@@ -90,40 +75,15 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
         deps.claim_status.fail(claim, failure.reason, failure.message)
         return None
     if claim.deleting:
-        # `unclaim` can discard a shed claim through its end reason, so the record has to go before the claim does.
-        is_outdated = ShedClaim.read(snapshot.slot) is not None and record_requests(deps, snapshot).stop
-        return deps.after_requeue_delay(snapshot.now) if is_outdated else reconcile_deleting(deps, snapshot, claim)
+        return reconcile_deleting(deps, snapshot, claim)
     if claim.status.attempt == 0:  # Not assigned yet. The first attempt is 1.
-        # A successor's number follows from how its predecessor ends. A manual request is recorded before its claim
-        # can start the machine or fail.
-        if (claim.is_successor and snapshot.extra_claims) or record_requests(deps, snapshot).stop:
+        if claim.replaced_uid and snapshot.extra_claims:  # The number follows from how the replaced claim ends.
             return deps.after_requeue_delay(snapshot.now)
         claim = _assign_attempt(deps, snapshot, claim)
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
     claim = _record_pause(deps, snapshot, claim)
-    release = ending_intent(snapshot, claim, deps.settings, deps.operator).due_release
-    if release is None:
-        return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
-    if release.reason is Reason.UPS_SHED:
-        _shed(deps, snapshot, claim)
-    elif release.reason is Reason.KEPT_OFF:
-        _end_kept_off(deps, snapshot, claim)
-    elif not _has_uncached_cordon(deps.uncached_snapshots, snapshot, claim):
-        _expire(deps, snapshot, claim)
-    return deps.after_requeue_delay(snapshot.now)
-
-
-def ending_intent(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings, operator: OperatorState) -> Intent:
-    """Return whether the owning claim ends because of a keep-off, its expiry or the UPS. This writes nothing."""
-    if snapshot.keep_off and claim.wants_machine:
-        freeze = snapshot.freeze if snapshot.must_postpone_release(claim) else None
-        release = Release(Reason.KEPT_OFF, is_delayed=freeze is not None)
-        return Intent(release=release, recheck_at=freeze.until if freeze else None)
-    expiry = expiry_intent(snapshot, claim)
-    if expiry.due_release is None and claim_to_shed(snapshot, settings, operator) is not None:
-        return Intent(release=Release(Reason.UPS_SHED))
-    return expiry
+    return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
 
 
 def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
@@ -159,8 +119,6 @@ def _deadline_waived(snapshot: SlotSnapshot) -> Condition:
 
 def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
     """Report whether the claim lacks a deadline, in which case a startup that never begins never times out."""
-    if source_of(claim).never_powers_on:
-        return  # It has no startup, and ends when it expires.
     pause = PausedTimers.read_active(claim, snapshot.now)
     if claim.spec.deadline_at is not None:
         if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
@@ -169,56 +127,6 @@ def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSn
         deps.claim_status.set_conditions(claim, _NO_DEADLINE)
     else:
         deps.claim_status.set_conditions(claim, _DEADLINE_SUSPENDED if pause.node_wait else _DEADLINE_PAUSED)
-
-
-def _has_uncached_cordon(uncached: SnapshotReader, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether a cordon that is not in the cache yet postpones the expiry."""
-    fresh = uncached.read(*snapshot.key) if source_of(claim).extended_by_cordon else None
-    return fresh is not None and cordon_extension_end(claim, fresh.node, fresh.now) is not None
-
-
-def _expire(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
-    """End a claim that has passed its `spec.expiresAt`: hand its machine over, or else release the claim.
-
-    A claim whose startup has not begun is completed instead of deleted. Its outcome then stays visible, and a
-    schedule does not mistake it for a claim that a user deleted. A claim that waits for an earlier boot ends after
-    that boot, because only then can its machine be handed over.
-    """
-    if awaits_earlier_boot(snapshot, deps.settings):
-        return
-    if not claim.committed and claim.phase is ClaimPhase.PENDING:
-        complete_expired(deps, claim)
-    elif not hand_over(deps, snapshot):
-        deps.claim_factory.expire(claim)
-
-
-def _shed(deps: ControllerDependencies, cached: SlotSnapshot, claim: NodeClaim) -> None:
-    """End a claim because of the UPS. As in `_expire`, a claim whose startup has not begun is completed.
-
-    The claim is recorded on the slot first. After a crash in between, it is still active and is shed again.
-    """
-    snapshot = deps.uncached_snapshots.read(*cached.key)
-    current = claim_to_shed(snapshot, deps.settings, deps.operator) if snapshot else None
-    if snapshot is None or current is None or current.uid != claim.uid or record_requests(deps, snapshot).stop:
-        return
-    if not current.committed and current.phase is ClaimPhase.PENDING:
-        complete_shed(deps, current)
-    else:
-        deps.claim_factory.release(current, Reason.UPS_SHED)
-
-
-def _end_kept_off(deps: ControllerDependencies, cached: SlotSnapshot, claim: NodeClaim) -> None:
-    """End the claim of a machine that is kept off. As in `_expire`, a claim whose startup has not begun is completed.
-
-    The read is uncached, because the command `claim` creates its claim directly after it has ended the keep-off.
-    """
-    snapshot = deps.uncached_snapshots.read(*cached.key)
-    if snapshot is None or snapshot.keep_off is None or snapshot.must_postpone_release(claim):
-        return
-    if not claim.committed and claim.phase is ClaimPhase.PENDING:
-        complete_kept_off(deps, claim)
-    else:
-        deps.claim_factory.release(claim, Reason.KEPT_OFF)
 
 
 def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
@@ -281,17 +189,17 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     slot = snapshot.slot
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
-    attempt = next_attempt(
-        slot.status.last_claim, claim.spec.request.call, snapshot.now, deps.settings, is_successor=claim.is_successor
-    )
-    return deps.claim_status.set_attempt(claim, attempt)
+    is_users = (claim.is_applied and source_of(claim) is MANUAL) or has_new_user_request(replace(snapshot, slot=slot))
+    attempt = next_attempt(slot.status.last_claim, snapshot.now, deps.settings, resets=is_users or snapshot.is_running)
+    requests = [request.to_status() for request in deps.request_input(snapshot).counted]
+    return deps.claim_status.set_attempt(claim, attempt, requests)
 
 
 def _find_exceeded_startup_limit(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
 ) -> Failure | None:
     """Return a failure if the claim exceeded the attempt limit or its deadline, or None."""
-    if snapshot.takeover.awaits_delayed_stop(snapshot.node, snapshot.now, deps.settings):
+    if snapshot.take_back.awaits_delayed_stop(snapshot.node, snapshot.now, deps.settings):
         message = "the power device may still carry out the last shutdown. Claim the machine again when it is off"
         return Failure(Reason.DEADLINE_EXCEEDED, message)
     if found_machine_running(snapshot):

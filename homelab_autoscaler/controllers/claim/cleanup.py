@@ -16,7 +16,6 @@ import structlog
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import (
     ClaimCondition,
     ClaimPhase,
@@ -29,7 +28,7 @@ from homelab_api.v2alpha1 import (
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
-from homelab_autoscaler.claim.manual_request import carries_request
+from homelab_autoscaler.claim.stored_requests import is_recorded
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
 from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet, standalone
@@ -44,7 +43,6 @@ from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_claim_shutdown
 from homelab_autoscaler.slot.reclaim_request import is_created_before_return_grace_end
-from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import LastClaim
@@ -97,26 +95,6 @@ def complete_before_heartbeat_expires(deps: ControllerDependencies, slot: Node) 
         return
     if not snapshot.unfinished_jobs() and is_outdated(deps.heartbeats, snapshot.slot, snapshot.node):
         _complete(deps, claim, end_reason(claim))
-
-
-def complete_expired(deps: ControllerDependencies, claim: NodeClaim) -> None:
-    """Complete a claim that expired before its startup began."""
-    expires_at = format_time(claim.spec.expires_at) if claim.spec.expires_at else ""
-    deps.claim_status.transition(
-        claim, ClaimPhase.COMPLETED, Reason.EXPIRED, f"the claim expired at {expires_at}, before the boot started"
-    )
-
-
-def complete_kept_off(deps: ControllerDependencies, claim: NodeClaim) -> None:
-    """Complete a claim whose machine is kept off before its startup began."""
-    message = "a user kept the machine off, before the boot started"
-    deps.claim_status.transition(claim, ClaimPhase.COMPLETED, Reason.KEPT_OFF, message)
-
-
-def complete_shed(deps: ControllerDependencies, claim: NodeClaim) -> None:
-    """Complete a claim that is shed before its startup began."""
-    message = "there was a power cut before the boot started"
-    deps.claim_status.transition(claim, ClaimPhase.COMPLETED, Reason.UPS_SHED, message)
 
 
 def _complete(
@@ -173,6 +151,8 @@ def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     """Record a finished claim on its slot, then remove its finalizer or delete it. Return when to requeue, or None."""
     if claim in claims_to_summarize(snapshot):
         record_summary(deps, snapshot.slot, claim)
+    if claim.deleting and is_recorded(snapshot.slot, claim):
+        return None  # The slot controller first has to see who has deleted it.
     if claim.committed:  # The claim still has its finalizer.
         return _finalize(deps, snapshot, claim)
     if claim.deleting:
@@ -202,7 +182,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     """Remove a finished claim's finalizer once the claim is no longer responsible for the machine.
 
     Returns:
-        When to check again, or None once the finalizer is removed. `_hand_over` and `_finalize_after_reclaim` return
+        When to check again, or None once the finalizer is removed. `_pass_pending_shutdown` and `_finalize_after_reclaim` return
         the same.
     """
     requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
@@ -213,7 +193,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     # The claim failed, so its machine may still be on.
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.active:
-        return _hand_over(deps, snapshot, claim, owning_claim)
+        return _pass_pending_shutdown(deps, snapshot, claim, owning_claim)
     if claim.status.reason is Reason.EMERGENCY_RECLAIM:
         return _finalize_after_reclaim(deps, snapshot, claim)
     # A PowerButton reclaim takes the place of the claim's shutdown.
@@ -231,7 +211,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
 
 
-def _hand_over(
+def _pass_pending_shutdown(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, owning_claim: NodeClaim
 ) -> datetime | None:
     """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer.
@@ -341,14 +321,14 @@ def _remove_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
 
 
 def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Delete a finished claim after its TTL, unless one of its Jobs is still running or it awaits its renewal."""
+    """Delete a finished claim after its TTL, unless one of its Jobs is still running or the stored requests name it."""
     finished_at = claim.status.finished_at or claim.metadata.creation_timestamp or snapshot.now
     min_ttl = deps.settings.min_claim_ttl
     ttl = max(ttl_seconds(deps.settings, claim), min_ttl)
     delete_at = finished_at + timedelta(seconds=ttl)
     if snapshot.now < delete_at:
         return delete_at
-    if carries_request(snapshot.slot, claim) or find_interrupted_claim(snapshot.slot, [claim]):
+    if is_recorded(snapshot.slot, claim):
         return None
     if _has_unfinished_job(snapshot, claim):
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.controllers.claim.active import ending_intent, reconcile_active
+from homelab_autoscaler.controllers.claim.active import reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import (
     delete_claim,
     delete_claim_of_deleted_slot,
@@ -51,9 +51,6 @@ class ClaimReconciler:
             requeue_at = _reconcile_without_slot(deps, claim, now)
         elif claim.active:
             requeue_at = reconcile_active(deps, snapshot, claim)
-            requeue_at = requeue_at or now + timedelta(seconds=deps.settings.idle_resync)
-            ending = ending_intent(snapshot, claim, deps.settings, deps.operator)
-            requeue_at = min(requeue_at, ending.recheck_at or requeue_at)
         else:
             requeue_at = reconcile_finished(deps, snapshot, claim)
         if requeue_at is None:

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
-from homelab_autoscaler.claim.deadlines import boot_window, cordon_extension_end, heartbeat_lost_at
+from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.pause import timeout_start
@@ -36,6 +36,7 @@ from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
     pool_claims,
 )
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.maintenance.plan import upgrade_wait_end
 from homelab_autoscaler.slot.node_slots import node_slots
 
 if TYPE_CHECKING:
@@ -72,7 +73,7 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     if snapshot.heartbeat_lost is None:
         return next_poll  # The stored loss is not enough to fail the claim. The current snapshot must confirm it.
     # The reboot of an upgrade can take longer than a boot window.
-    extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
+    extension_end = upgrade_wait_end(snapshot)
     delay_end = extension_end or _mass_failure_delay_end(deps.cached, deps.settings, snapshot, claim)
     if delay_end is not None:
         return min(delay_end, next_poll)

@@ -13,19 +13,19 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.claim.sources import has_idle_timeout_ended
 from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import pool_changed
-from homelab_autoscaler.demand.idle import PODS_UNKNOWN, needed_by, plan_releases
-from homelab_autoscaler.demand.idle_claims import is_candidate
-from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machine
+from homelab_autoscaler.controllers.slot.requests import release_if_unwanted
+from homelab_autoscaler.demand.idle import ENDED, PODS_UNKNOWN, plan_releases
+from homelab_autoscaler.demand.idle_claims import has_other_requests, is_candidate
+from homelab_autoscaler.demand.machine_needs import may_need_machine
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
 from homelab_autoscaler.lifecycle.api_errors import report_on
-from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_cancelled_if_stuck
 from homelab_autoscaler.runtime import (
     ApiError,
@@ -91,11 +91,15 @@ class IdleReconciler:
         delays, has_released = [deps.settings.idle_resync, *self._follow_ending_claims(usage)], False
         for candidate in plan:
             try:
+                outlasts_timeout = candidate.is_due(now) and has_other_requests(candidate.claim)
                 deps.claim_status.set_idle(
-                    candidate.claim, candidate.condition, candidate.idle_since, candidate.stray_pod(now)
+                    candidate.claim,
+                    ENDED if outlasts_timeout else candidate.condition,
+                    candidate.idle_since,
+                    candidate.stray_pod(now),
+                    used_by_pods=bool(candidate.blocking_pods),
                 )
-                self._sync_scale_down_annotation(candidate, view.node_of(candidate.slot))
-                if candidate.is_due(now) and not has_released:
+                if candidate.is_due(now) and not (outlasts_timeout or has_released):
                     has_released = self._release(view, candidate)
                     delays.append(deps.settings.requeue_delay if has_released else deps.settings.retry_interval)
             except ApiError as error:  # The other machines must not stay on because of this one.
@@ -110,24 +114,17 @@ class IdleReconciler:
         return Result(requeue_after=min(delays))
 
     def _follow_ending_claims(self, usage: Usage) -> Iterator[float]:
-        """Update the claims that are about to expire or have been released. Yield the delays of requeues."""
-        deps, needs = self._deps, MachineNeeds(usage.view, usage.trigger)
-        for slot in usage.view.all(Node):
-            group = usage.view.group_of(slot)
-            for claim in usage.view.claims_of(slot):
+        """Update the claims that have been released. Yield the delays of requeues."""
+        for claim in usage.view.all(NodeClaim):
+            if claim.phase is ClaimPhase.READY and claim.deleting and (slot := usage.view.slot_of(claim)):
                 try:
-                    if _has_expiry(claim, group):  # `explain` shows which pods would keep the machine on.
-                        blocking_pods = usage.find_blocking_pods(slot, usage.pods_to_evict(slot))
-                        blocking_pods += needs.blocking_pods(slot)
-                        deps.claim_status.set_idle(claim, needed_by(blocking_pods) if blocking_pods else None)
-                    elif claim.phase is ClaimPhase.READY and claim.deleting:
-                        yield from self._follow_drain(usage, slot, claim)
+                    yield from self._follow_drain(usage, slot, claim)
                 except ApiError as error:
                     log.info("could not update ending claim", claim=claim.name, error=str(error))
-                    yield deps.settings.retry_interval
+                    yield self._deps.settings.retry_interval
 
     def _follow_drain(self, usage: Usage, slot: Node, claim: NodeClaim) -> Iterator[float]:
-        """Give up a drain that is stuck. The record makes its pods need the machine, so a handover aborts it."""
+        """Give up a drain that is stuck. The record makes its pods need the machine, so they take it back."""
         deps, now = self._deps, usage.now
         yield deps.settings.retry_interval  # No event reports that a pod has outlasted its grace period.
         stuck = find_stuck_drain(usage, slot, claim)
@@ -155,7 +152,8 @@ class IdleReconciler:
         deps = self._deps
         for claim in deps.cached.claims.list():
             group = self._group_of(claim)
-            if claim.wants_machine and not is_candidate(claim, group) and not _has_expiry(claim, group):
+            is_ready = claim.wants_machine and claim.phase is ClaimPhase.READY
+            if is_ready and not is_candidate(claim, group) and not has_idle_timeout_ended(claim):
                 with suppress(NotFoundError):
                     deps.claim_status.set_idle(claim, None)
 
@@ -169,22 +167,12 @@ class IdleReconciler:
         if deps.clock.monotonic() - self._unsynced_since >= _SYNC_SECONDS:
             for claim in deps.cached.claims.list():
                 group = self._group_of(claim)
-                if is_candidate(claim, group):
+                if is_candidate(claim, group) and not has_idle_timeout_ended(claim):
                     deps.claim_status.set_idle(claim, PODS_UNKNOWN)
         return Result(requeue_after=deps.settings.retry_interval)
 
-    def _sync_scale_down_annotation(self, candidate: Candidate, node: CoreNode | None) -> None:
-        """Follow a change of `wakeOnDemand.pods` on a machine that is already ready."""
-        deps = self._deps
-        if node is None or source_of(candidate.claim) is not WAKE_ON_DEMAND:
-            return
-        schedules = deps.cached.schedules_of_slot(candidate.slot.namespace, candidate.slot.name)
-        scheduled = deps.operator.schedules.requires_machine(schedules, deps.clock.now())
-        disable = should_disable_scale_down(candidate.claim, candidate.group, scheduled=scheduled)
-        deps.node_writer.try_apply(node, scale_down_patch(node, disable=disable))
-
     def _release(self, cached: ClusterView, candidate: Candidate) -> bool:
-        """Release the claim if uncached reads confirm the decision. Return whether it was released.
+        """End the idle timeout and release the claim, if uncached reads confirm that. Return whether they did.
 
         The record of the moved pods is written first. After a crash in between, the next attempt replaces it.
         """
@@ -203,15 +191,10 @@ class IdleReconciler:
             return False
         if confirmed.evicted:
             self._store(confirmed.slot, MovedPods.of(confirmed.evicted, now))
-        deps.claim_factory.release(confirmed.claim, Reason.IDLE)
-        log.info("released idle machine", slot=slot.name, claim=confirmed.claim.name)
+        deps.claim_status.set_idle(confirmed.claim, ENDED, confirmed.idle_since)
+        if release_if_unwanted(deps, slot.namespace, slot.name):  # The next plan must see the release.
+            log.info("released idle machine", slot=slot.name, claim=confirmed.claim.name)
         return True
-
-
-def _has_expiry(claim: NodeClaim, group: Group | None) -> bool:
-    """Return whether the claim is ready, and its machine may be handed over to wake on demand when it expires."""
-    is_timed = claim.wants_machine and claim.phase is ClaimPhase.READY and claim.spec.expires_at is not None
-    return is_timed and group is not None and group.spec.wake_on_demand is not None and not is_candidate(claim, group)
 
 
 def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) -> None:

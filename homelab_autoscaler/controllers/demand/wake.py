@@ -14,7 +14,7 @@ from homelab_api.conditions import merge_conditions, new_condition, without_cond
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, Reason, WakeOnDemandStatus
+from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, WakeOnDemandStatus
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.claim.cleanup import complete_before_heartbeat_expires
@@ -24,6 +24,8 @@ from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.backoff import template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
+from homelab_autoscaler.demand.idle import ENDED
+from homelab_autoscaler.demand.idle_claims import is_for_pods
 from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machine, named_slots
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, describe_deferred
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -45,7 +47,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
     from homelab_api.meta import Condition, JsonObject, KubeObject
-    from homelab_autoscaler.controllers.demand.intent import DemandIntent
+    from homelab_autoscaler.controllers.demand.requests import PodRequests
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.freed_room import RoomWait
@@ -79,10 +81,10 @@ class WakeReconciler:
     """Runs the workload watches while they are needed, and carries out the plan of wake on demand."""
 
     def __init__(
-        self, deps: ControllerDependencies, intent: DemandIntent, enqueue_slot: Callable[[Request], None]
+        self, deps: ControllerDependencies, pods: PodRequests, enqueue_slot: Callable[[Request], None]
     ) -> None:
         self._deps = deps
-        self._intent, self._workloads = intent, intent.workloads
+        self._mounts, self._workloads = pods.mounts, pods.workloads
         self._enqueue_slot = enqueue_slot
         self._kinds: set[type[KubeObject]] = set()
         """The kinds in the last view. Empty if there was none."""
@@ -130,9 +132,8 @@ class WakeReconciler:
         plan, self._room_waits = planner.plan(), planner.room_waits
         self._share_needs(view, planner.needs)
         self._store_records(view, planner.records)
-        for claim in plan.cancels:
-            deps.claim_factory.release(claim, Reason.IDLE, only_pending=True)
-        deps.claim_factory.release_all(plan.abandoned, Reason.IDLE)
+        for claim in (*plan.cancels, *plan.abandoned):
+            deps.claim_status.set_idle(claim, ENDED)  # The slot controller releases it unless it has another request.
         for slot in plan.powered_off:
             complete_before_heartbeat_expires(deps, slot)
         delays = [deps.settings.idle_resync, *self._run_batch(plan)]
@@ -232,8 +233,8 @@ class WakeReconciler:
             yield from (_PodEvent(pod, reason, message, message) for pod, message in problems)
 
     def _share_needs(self, view: ClusterView, needs: MachineNeeds) -> None:
-        """Let the slot controller hand a running machine over to pods, or continue a shutdown that waited for them."""
-        self._intent.mounts.remember(view, needs)
+        """Let the slot controller claim a running machine for pods, or continue a shutdown that waited for them."""
+        self._mounts.remember(view, needs)
         old, self._needed = self._needed, {}
         for slot in view.all(Node):
             request = Request(slot.namespace, slot.name)
@@ -268,28 +269,28 @@ def _needs_workloads(obj: KubeObject) -> bool:
     if isinstance(obj, Node):
         return obj.spec.probe is not None  # A mount keeps it on in any pool.
     if isinstance(obj, NodeClaim):
-        return obj.active and source_of(obj) is WAKE_ON_DEMAND
+        return obj.active and is_for_pods(obj)
     return isinstance(obj, Group) and obj.spec.wake_on_demand is not None
 
 
 def setup(
-    manager: Manager, deps: ControllerDependencies, intent: DemandIntent, enqueue_slot: Callable[[Request], None]
+    manager: Manager, deps: ControllerDependencies, pods: PodRequests, enqueue_slot: Callable[[Request], None]
 ) -> None:
     """Register the wake controller. It reconciles nothing until a pool uses wake on demand."""
 
     def requests(obj: KubeObject) -> list[Request]:
         has_status = isinstance(obj, Group) and obj.status.wake_on_demand is not None
-        return [_REQUEST] if intent.workloads.is_used_by(_NAME) or has_status or _needs_workloads(obj) else []
+        return [_REQUEST] if pods.workloads.is_used_by(_NAME) or has_status or _needs_workloads(obj) else []
 
     def on_workload_change(obj: KubeObject | None) -> None:
-        if intent.workloads.is_used_by(_NAME) and reconciler.is_relevant(obj):
+        if pods.workloads.is_used_by(_NAME) and reconciler.is_relevant(obj):
             controller.enqueue(_REQUEST)
 
-    reconciler = WakeReconciler(deps, intent, enqueue_slot)
+    reconciler = WakeReconciler(deps, pods, enqueue_slot)
     builder = ControllerBuilder(manager, _NAME).watches(CoreNode, requests, in_informer_thread=True)
     for kind in POOL_KINDS:
         namespace = deps.options.schedule_namespace if kind is ScheduledMachine else deps.options.namespace
         predicate = any_of(pool_changed, _own_status_changed) if kind is Group else None
         builder.watches(kind, requests, predicate, namespace=namespace, in_informer_thread=True)
     controller = builder.complete(ErrorReporter(deps, reconciler, lambda *_: None))
-    intent.workloads.subscribe(on_workload_change)
+    pods.workloads.subscribe(on_workload_change)

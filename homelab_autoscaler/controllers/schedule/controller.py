@@ -243,18 +243,10 @@ def _dispatch_action(backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> Ba
             outcome = backend.remove(scheduled_machine, observed, snapshot.removal, now)
             return backend.clean_up(scheduled_machine, observed, now) if outcome.done else outcome
         case ScheduleAction.IDLE | ScheduleAction.STAY_RECLAIMED if observed.reclaimed:
-            # A schedule skips the rest of a window after a user or the autoscaler has ended the machine's claim.
-            is_window_skipped = snapshot.timestamps.skip_until is not None
-            window_requests_machine = (
-                snapshot.schedule.is_open
-                and scheduled_machine.spec.mode is not Mode.ON_DEMAND
-                and not is_window_skipped
-            )
+            window_requests_machine = snapshot.schedule.is_open and scheduled_machine.spec.mode is not Mode.ON_DEMAND
             return backend.record_reclaim_and_auto_return(
                 scheduled_machine, observed, now, window_requests_machine=window_requests_machine
             )
-        case ScheduleAction.IDLE if observed.outlasts_window:  # Cluster Autoscaler may remove the node again.
-            return backend.clean_up(scheduled_machine, observed, now)
         case _:  # The remaining actions only report a status.
             return BackendResult()
 
@@ -267,8 +259,7 @@ def _is_abandoned(scheduled_machine: ScheduledMachine) -> bool:
 def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult, retry_at: datetime) -> Result:
     """Requeue for the next time-based change. Watch events cover all other changes."""
     schedule, now = snapshot.schedule, snapshot.now
-    # The times at which the schedule must be evaluated again, and at which a skipped window ends.
-    candidates = [schedule.valid_until, snapshot.timestamps.skip_until, snapshot.observed.recheck_at]
+    candidates = [schedule.valid_until, snapshot.observed.recheck_at]
     if schedule.is_open and schedule.change is not None:
         candidates.append(schedule.change.at - _CLOSING_NOTICE)
     if snapshot.answer is not None and snapshot.answer.reason in RETRIED_REASONS:

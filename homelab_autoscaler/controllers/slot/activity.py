@@ -12,7 +12,6 @@ from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, release_due_at
 from homelab_autoscaler.lifecycle import activity, events
-from homelab_autoscaler.lifecycle.boot import has_come_on
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, has_counters
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
@@ -51,19 +50,6 @@ def check_activity(deps: ControllerDependencies, snapshot: SlotSnapshot, result:
     except ConflictError:  # An earlier step has written the slot.
         requeue_at = deps.after_requeue_delay(snapshot.now)
     return StepResult(requeue_at, (wait,) if wait else ())
-
-
-def end_force_after_boot(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
-    """Keep `--force` from also ending a boot that follows before its claim is gone. Return whether that was needed."""
-    claim, shutdown, record = snapshot.owning_claim, snapshot.shutdown_record, snapshot.power_on_record
-    if claim is None or record is None or snapshot.slot.spec.activity_check is None or not snapshot.takeover.is_forced:
-        return False
-    was_sent = shutdown.claim_uid == claim.uid and shutdown.ended_at is not None and not shutdown.sent_no_command
-    # With `due_since`, the machine was asked after that Job, so the user has forced the shutdown of this boot.
-    if not was_sent or snapshot.activity.due_since or not has_come_on(snapshot, record):
-        return False
-    patch_metadata(deps.client, claim, {"annotations": {names.ANNOTATION_FORCE_DRAIN: None}})
-    return True
 
 
 def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
@@ -185,7 +171,7 @@ def _is_power_off_due(snapshot: SlotSnapshot) -> bool:
 
 def _is_claimed_in_new_boot(snapshot: SlotSnapshot) -> bool:
     claim, used_boot = snapshot.owning_claim, snapshot.activity.boot_id
-    return bool(claim and claim.wants_machine and used_boot) and snapshot.takeover.ready_boot_id not in {"", used_boot}
+    return bool(claim and claim.wants_machine and used_boot) and snapshot.take_back.ready_boot_id not in {"", used_boot}
 
 
 def _store(deps: ControllerDependencies, snapshot: SlotSnapshot, record: ActivityRecord) -> None:

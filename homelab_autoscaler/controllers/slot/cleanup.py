@@ -11,10 +11,9 @@ from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import annotation_repair, events
-from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
-from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, grace_cordon_patch, has_drain_changes
+from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_changes
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
@@ -24,7 +23,6 @@ from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
-from homelab_autoscaler.schedule.slot_schedule import has_grace_period
 from homelab_autoscaler.slot.device_conflicts import (
     PowerDevices,
     SharedDevices,
@@ -33,6 +31,7 @@ from homelab_autoscaler.slot.device_conflicts import (
     shared_device_record,
 )
 from homelab_autoscaler.slot.local_storage import LocalStorage
+from homelab_autoscaler.slot.lock import LockKind, read_lock
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -114,25 +113,6 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
         patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
         return stop_and_requeue(deps, snapshot)
     return stop_and_requeue(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE
-
-
-def sync_grace_cordon(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Keep new pods off the node while its schedule is in the grace period.
-
-    The slot controller does this, so that the cordon is also removed if the schedule disappears. Once the claim is
-    released, the cordon belongs to the drain.
-    """
-    claim, node = snapshot.owning_claim, snapshot.node
-    if claim is None or not claim.wants_machine or claim.phase is not ClaimPhase.READY or node is None:
-        return CONTINUE
-    if snapshot.freeze is not None or snapshot.identity.wrong_machine_message:
-        return CONTINUE
-    in_grace_period = has_grace_period(snapshot) and bool(deps.operator.schedules.objection_to(snapshot, claim))
-    try:
-        _, error = deps.node_writer.try_apply(node, grace_cordon_patch(node, in_grace_period=in_grace_period))
-    except (ConflictError, NotFoundError):
-        return CONTINUE  # The node's watch event triggers another reconcile.
-    return StepResult(deps.after_retry_interval(snapshot.now)) if error else CONTINUE
 
 
 def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

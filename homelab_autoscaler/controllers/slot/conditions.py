@@ -15,7 +15,7 @@ from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import ClaimPhase, SlotCondition
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import describe_requester, is_background
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -143,8 +143,8 @@ def find_older_slot(slot: Node, node_slots: Iterable[Node]) -> Node | None:
 def autoscaler_condition(snapshot: SlotSnapshot) -> Condition:
     """Return the condition that shows whether the machine counts towards the pool's target size."""
     claim = snapshot.owning_claim
-    if claim is not None and source_of(claim).is_background and claim.active:
-        message = f"the machine is on only for {source_of(claim).description}"
+    if claim is not None and is_background(claim) and claim.active:
+        message = f"the machine is on only for {describe_requester(claim)}"
         return new_condition(SlotCondition.AUTOSCALER, False, "NotInTarget", message)
     if claim is not None and claim.wants_machine:
         return new_condition(

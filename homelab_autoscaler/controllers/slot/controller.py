@@ -25,11 +25,12 @@ from homelab_autoscaler.controllers.slot import (
     finalizer,
     hosts,
     maintenance,
-    next_claim,
     operations,
     pending_shutdown,
     power_on,
+    requests,
     status,
+    wake,
 )
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.guards.base import Alternative
@@ -109,7 +110,7 @@ STAGES: Final = (
         steps=(
             hosts.record_dependents,
             pending_shutdown.sync,
-            next_claim.record_requests,
+            requests.store_requests,
             cleanup.finish_missed_return,  # Starts the grace period that delays the shutdown of a returned machine.
             delete_tampered_jobs,  # Before `resume_suspended_jobs`, which would resume such a Job.
             power_on.record_power_on,  # Reads the startup Job's pod, which the next step may delete.
@@ -117,10 +118,10 @@ STAGES: Final = (
             power_on.record_end_of_old_boot,
             cleanup.record_shared_devices,
             maintenance.update_record,
-            maintenance.set_expiry,
         ),
         on_stop=END,
     ),
+    Stage(steps=(wake.repeat_startup,), on_denial=ContinueAt.NEXT_STAGE),
     Stage(steps=(power_on.taint_sleeping_node, power_on.reclaim_resumed_machine), on_stop=END, on_denial=LAST_STAGE),
     Stage(
         when=lambda snapshot, _: snapshot.group is None and not snapshot.is_reclaimed,
@@ -146,18 +147,17 @@ STAGES: Final = (
             cleanup.repair_annotations,  # A shutdown would read a corrupted sequence number or record as empty.
             cleanup.record_power_devices,  # After `check_config`, because only a valid slot may keep a device.
             cleanup.record_foreign_lock,  # Starts the timeout of a lock for which an operation may have to wait.
-            next_claim.release_unwanted_claim,  # Before a machine is started for that claim.
-            next_claim.replace_current_claim,
+            requests.list_requests_on_claim,
             cleanup.record_local_storage,  # Before a drain removes the evidence.
-            cleanup.sync_grace_cordon,
+            requests.sync_node,
             # No operation is due until the previous one has ended and its end is recorded.
             resolve_stopped_job,  # Before `record_missing_shutdown_job`, which would count the Job as lost.
             operations.resume_suspended_jobs,
             cancel_obsolete_startup,
             operations.record_finished_job,
             operations.uncount_inhibited_job,
-            activity.end_force_after_boot,
             operations.record_outlasted_command,
+            requests.sync_claim,
             pending_shutdown.give_up_if_unconfirmed,  # Before the next step, which stops while a shutdown is due.
             operations.trigger_due_operation,
             # The steps below run only if no operation is due.
@@ -168,13 +168,10 @@ STAGES: Final = (
             cleanup.clear_stale_lock,
             cleanup.record_machine_identity,
             cleanup.clean_up_powered_off,
-            next_claim.claim_if_requested,
             cleanup.probe_power_device,
         ),
         on_denial=LAST_STAGE,
     ),
-    instead_of_shutdown(Alternative.HAND_OVER, next_claim.hand_over),
-    instead_of_shutdown(Alternative.KEEP_ON, power_on.keep_on),
     instead_of_shutdown(Alternative.ADOPT, power_on.adopt),
     instead_of_shutdown(Alternative.LEAVE_TO_OWNER, power_on.leave_to_owner),
     Stage(steps=(WithResult(activity.check_activity),), on_denial=ContinueAt.NEXT_STAGE),

@@ -88,7 +88,7 @@ def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     if node is None or snapshot.is_foreign_node or older_slot is not None:
         return
     has_unknown_result = snapshot.unrecorded_shutdown_job or snapshot.missing_shutdown_job
-    may_power_off = (has_unknown_result or snapshot.takeover.maybe_sent_at) and snapshot.may_be_running
+    may_power_off = (has_unknown_result or snapshot.take_back.maybe_sent_at) and snapshot.may_be_running
     patch = on_demand_taint_patch(node, group=None) if may_power_off else cleanup_patch(node)
     node, error = deps.node_writer.try_apply(node, merge(patch, scale_down_patch(node, disable=False)))
     if error and not error.is_persistent:

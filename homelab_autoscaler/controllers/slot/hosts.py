@@ -8,7 +8,6 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle.hosts import find_host_problem, uses_host
-from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE, HostRecord
 
@@ -44,7 +43,7 @@ def report_unavailable_host(deps: ControllerDependencies, snapshot: SlotSnapshot
     """Report that the machine could not start, even if it has no claim. Claim sources then choose another slot."""
     if snapshot.is_running or not snapshot.awaited_host:
         return CONTINUE
-    problem = find_host_problem(snapshot, IntentInput(snapshot, deps.settings, deps.operator))
+    problem = find_host_problem(snapshot, deps.request_input(snapshot))
     if not problem:
         return CONTINUE
     waiting = new_condition(SlotCondition.WAITING, True, HOST_UNAVAILABLE, problem)

@@ -20,7 +20,7 @@ from homelab_autoscaler.lifecycle.fsm import NodeFSM, end_operation
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs import watch
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
-from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
+from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
 from homelab_autoscaler.lifecycle.pause import (
@@ -41,6 +41,7 @@ from homelab_autoscaler.phase import MachineState, Operation, next_event
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
+from homelab_autoscaler.slot.lock import LockKind, read_lock
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
@@ -148,7 +149,7 @@ def record_missing_shutdown_job(deps: ControllerDependencies, snapshot: SlotSnap
 def record_outlasted_command(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Record when a power-off command can no longer take effect, so that the machine can be taken back."""
     claim, sent_at = snapshot.owning_claim, snapshot.shutdown_record.maybe_sent_at
-    due_at = snapshot.takeover.outlasted_at(snapshot.node, snapshot.now, deps.settings)
+    due_at = snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, deps.settings)
     # The claim that proves a later boot may be deleted.
     has_booted = sent_at and claim and claim.wants_machine and (claim.status.ready_at or sent_at) > sent_at
     if not has_booted and (due_at is None or snapshot.now < due_at):
@@ -209,7 +210,7 @@ def _handle_blocked(
         return result | _report_deferred(deps, snapshot, blocked.message)  # Only the lock's holder may undo work.
 
     if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
-        can_uncordon = has_drain_changes(snapshot.node) and snapshot.takeover.maybe_sent_at is None
+        can_uncordon = has_drain_changes(snapshot.node) and snapshot.take_back.maybe_sent_at is None
         if blocked.effect is Effect.CANCEL and (can_uncordon or snapshot.shutdown_record.in_progress):
             rollback.abort(deps, snapshot, blocked.message)
     elif ctx.job is None and found_machine_running(snapshot):
@@ -289,8 +290,8 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     # A committed claim has the operator's finalizer, so it is already past both waits.
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
-    if claim.is_successor and snapshot.shutdown_record.in_progress:
-        return CONTINUE  # The predecessor's drain is only now being aborted.
+    if claim.replaced_uid and snapshot.shutdown_record.in_progress:
+        return CONTINUE  # The drain that it takes back is only now being aborted.
     until = already_on.shutdown_possible_until(deps.settings, snapshot, claim)
     if until is not None:
         if snapshot.unfinished_jobs():

@@ -16,7 +16,6 @@ from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import missing_kubelet, standalone
-from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_on_demand_taint, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -24,6 +23,7 @@ from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import MergePatch, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 

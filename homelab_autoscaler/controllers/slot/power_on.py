@@ -1,6 +1,6 @@
 """The slot controller's steps for a machine that the operator did not power on.
 
-`record_power_on` keeps the slot's power-on record up to date. `adopt`, `keep_on` and `leave_to_owner` run instead of a
+`record_power_on` keeps the slot's power-on record up to date. `adopt` and `leave_to_owner` run instead of a
 shutdown. `lifecycle/power_on.py` and the guard table make the decisions. See docs/design/powered-on.md.
 """
 
@@ -10,28 +10,20 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-import structlog
-
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
-from homelab_api.meta import ObjectMeta, format_time
-from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
-from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
-from homelab_autoscaler.claim.names import is_next_name_free
-from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON
+from homelab_api.meta import ObjectMeta
+from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
 from homelab_autoscaler.controllers.slot.operations import report_lock
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import boot, events, manual_power_on, power_on
 from homelab_autoscaler.lifecycle.guards.base import Alternative
-from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.lifecycle.node.patches import drain_taint_time, returning_patch
+from homelab_autoscaler.lifecycle.node.patches import returning_patch
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
-from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
@@ -39,6 +31,7 @@ from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import AlreadyExistsError, get_or_none
 from homelab_autoscaler.slot.power_on_record import BootStage, PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.slot.requests import why_unreadable
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
@@ -47,8 +40,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
-
-log = structlog.get_logger(__name__)
 
 
 def record_power_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -80,7 +71,7 @@ def with_uncached_evidence(
         if _may_be_slow_shutdown(snapshot, record):
             return replace(record, renewed_late=True)
         return power_on.manual_record(snapshot, record, deps.settings)
-    return power_on.with_boot_during_claim(IntentInput(snapshot, deps.settings, deps.operator), record)
+    return power_on.with_boot_during_claim(deps.request_input(snapshot), record)
 
 
 def _is_manual_uncached(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
@@ -158,10 +149,10 @@ def record_end_of_old_boot(deps: ControllerDependencies, snapshot: SlotSnapshot)
 
 def _is_old_boot_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Return whether the machine has gone since its shutdown Job, or has ignored that Job."""
-    record, power, takeover = snapshot.shutdown_record, snapshot.slot.spec.power, snapshot.takeover
-    if not record.is_old_boot(snapshot.node) or takeover.maybe_sent_at is None:
+    record, power, take_back = snapshot.shutdown_record, snapshot.slot.spec.power, snapshot.take_back
+    if not record.is_old_boot(snapshot.node) or take_back.maybe_sent_at is None:
         return True
-    outlasted_at = takeover.outlasted_at(snapshot.node, snapshot.now, deps.settings)
+    outlasted_at = take_back.outlasted_at(snapshot.node, snapshot.now, deps.settings)
     if outlasted_at is not None and snapshot.now >= outlasted_at:
         return True
     claim = snapshot.owning_claim
@@ -176,36 +167,19 @@ def _is_old_boot_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> b
 
 
 def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Create a claim for a running machine that has none."""
-    if is_under_test(snapshot.slot):
-        return CONTINUE  # The annotation determines the claim.
-    if snapshot.power is PowerState.OFF:
-        # The kubelet runs, but the node is not Ready. That counts as off, so a claim would send a power-on command.
+    """Store the adoption of a running machine. Its claim follows from that request."""
+    if is_under_test(snapshot.slot) or why_unreadable(snapshot.slot):
         return CONTINUE
-    drained_at = drain_taint_time(snapshot.node) if snapshot.node else None
-    created_at = snapshot.slot.metadata.creation_timestamp
-    if drained_at and created_at and drained_at <= created_at:
-        # A deleted slot has left the taint, because it may have sent a power-off.
-        until = created_at + timedelta(seconds=deps.settings.lock_timeout)
-        if snapshot.now < until:
-            return StepResult(until, (conditions.earlier_shutdown_possible(until),))
-    try:
-        # `read_at=None` makes the factory read the slot uncached first. Adoption is rare, so the cost is small.
-        claim = deps.claim_factory.create(snapshot.slot, ClaimRequest(ADOPTION), read_at=None)
-        log.info("adopted running machine", slot=snapshot.slot.name, claim=claim.name)
-    except SlotUnavailableError as error:
-        log.info("could not adopt running machine", slot=snapshot.slot.name, error=str(error))
-    return StepResult(deps.after_requeue_delay(snapshot.now))
+    record = replace(snapshot.stored_requests, adopted=True)
+    patch_slot_records(deps.client, deps.recorder, snapshot.slot, record.changes_to(snapshot.slot))
+    return stop_and_requeue(deps, snapshot)
 
 
 def leave_to_owner(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Drain the node as for a shutdown, then create a PowerButton reclaim, which ends the claim."""
     ctx, claim = TransitionContext(deps, snapshot), snapshot.owning_claim
-    if claim is not None and claim.active:
-        if manual_power_on.has_outlived_claim(snapshot, deps.settings):
-            return CONTINUE  # The claim controller completes the claim first.
-    elif not snapshot.keep_off and deps.operator.schedules.is_claim_due(snapshot.schedules, snapshot.now):
-        return CONTINUE
+    if claim is not None and claim.active and manual_power_on.has_outlived_claim(snapshot, deps.settings):
+        return CONTINUE  # The claim controller completes the claim first.
     if current_drain_start(snapshot) is None and not _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
         return stop_and_requeue(deps, snapshot)
     try:
@@ -258,32 +232,6 @@ def _create_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Non
         f"its pool, run `homelab-autoscaler return {slot.name}`"
     )
     deps.recorder.event(slot, "Normal", events.POWERED_ON_BY_OWNER, message)
-
-
-def keep_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Create the expiring claim of `manualPowerOn.keepFor`. Until that is possible, the guard keeps the machine on."""
-    ctx, slot = TransitionContext(deps, snapshot), snapshot.slot
-    until = manual_power_on.kept_on_until(snapshot, power_on.current_record(snapshot, deps.settings))
-    if until is None or snapshot.power is PowerState.OFF or is_under_test(slot) or snapshot.keep_off:
-        return CONTINUE
-    predecessor_uid = ctx.claim.uid if ctx.claim and ctx.claim.active else ""
-    if predecessor_uid and manual_power_on.has_outlived_claim(snapshot, deps.settings):
-        return CONTINUE  # The claim controller completes the claim first.
-    if not predecessor_uid and not is_next_name_free(slot, snapshot.claims):
-        return StepResult(deps.after_requeue_delay(snapshot.now))
-    if not _is_chosen_uncached(ctx, Alternative.KEEP_ON):
-        return stop_and_requeue(deps, snapshot)
-    # A schedule would otherwise release the claim outside its windows.
-    annotations = {ANNOTATION_OUTSIDE_WINDOW: "true"}
-    request = ClaimRequest(MANUAL_POWER_ON, expires_at=until, annotations=annotations, handover_from=predecessor_uid)
-    try:
-        claim = deps.claim_factory.create(slot, request, read_at=None)
-    except SlotUnavailableError as error:
-        log.info("could not claim manually powered-on machine", slot=slot.name, error=str(error))
-    else:
-        message = f"the machine was powered on manually, so claim {claim.name} keeps it on until {format_time(until)}"
-        deps.recorder.event(slot, "Normal", events.POWERED_ON_MANUALLY, message)
-    return stop_and_requeue(deps, snapshot)
 
 
 def _is_chosen_uncached(ctx: TransitionContext, alternative: Alternative) -> bool:

@@ -134,7 +134,8 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     managed = _MANAGED_CONDITIONS if slot.spec.power else (*_MANAGED_CONDITIONS, SlotCondition.POWER)
     publish_condition_warnings(deps.recorder, slot, changes)
     obsolete = [condition_type for condition_type in managed if condition_type not in reported]
-    if not deps.slot_status.write_reconciled(snapshot, changes, obsolete):
+    requests = [request.to_status() for request in deps.request_input(snapshot).requests]
+    if not deps.slot_status.write_reconciled(snapshot, changes, obsolete, requests):
         return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now))
     # Reconcile again when the oldest history entry has to be dropped from the status.
     expiry = next_history_expiry(slot.status, deps.settings)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.slot.freeze import find_active_freeze
-from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.requests import find_keep_off
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.meta import abbreviate, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState
-from homelab_autoscaler.claim.availability import find_obstacles, is_ready_for_handover
-from homelab_autoscaler.claim.sources import ROLLOUT, source_of
+from homelab_autoscaler.claim.availability import find_obstacles, is_running_and_free
+from homelab_autoscaler.claim.sources import ROLLOUT, current_sources, source_of
 from homelab_autoscaler.demand.candidates import Candidates
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.rollout.advice import how_to_unblock
@@ -22,7 +22,7 @@ from homelab_autoscaler.demand.rollout.detect import (
     targets_node_while_off,
     was_forced_off,
 )
-from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at, is_cancelled
+from homelab_autoscaler.demand.rollout.requests import ROLLOUT_TIMEOUT, ends_at, is_cancelled
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.ignored_pods import is_ignored
@@ -294,13 +294,15 @@ class RolloutPlanner:
         """Return whether a further rollout costs no wake. A series of rollouts must not keep a machine on for ever."""
         recent = self._now - ROLLOUT_TIMEOUT
         claims = (claim for claim in machine.inputs.claims if claim.wants_machine)
-        return any(source_of(claim) is not ROLLOUT or (claim.status.ready_at or self._now) > recent for claim in claims)
+        return any(
+            current_sources(claim) != {ROLLOUT} or (claim.status.ready_at or self._now) > recent for claim in claims
+        )
 
     def _must_wait_for_shutdown(self, machine: _Machine) -> bool:
         has_resumed = machine.is_on and unclaimed_since_resume(
             machine.inputs.slot, machine.group, machine.inputs.claims
         )
-        if machine.is_requested or has_resumed or is_ready_for_handover(machine.inputs):
+        if machine.is_requested or has_resumed or is_running_and_free(machine.inputs):
             return False
         return any(find_obstacles(machine.inputs, self._now, self._settings))
 

@@ -24,7 +24,7 @@ from homelab_autoscaler.install.policies.builder import (
 )
 from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -59,10 +59,9 @@ def action_account_policy(
         overrides_schedules: Also allow extending and skipping a window, and claiming a machine outside its windows.
         only_manual_claims: Deny changing or deleting the claims of other sources, such as a schedule.
     """
-    claim_annotations = [names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM]
+    claim_annotations = [names.ANNOTATION_CREATE_ID]
     schedule_annotations = []
     if overrides_schedules:
-        claim_annotations.append(fivespot.ANNOTATION_OUTSIDE_WINDOW)
         schedule_annotations.append(fivespot.ANNOTATION_OVERRIDE)
     rules = {
         ("CREATE", "nodeclaims"): (_is_manual_claim(claim_annotations), "create only a plain manual claim"),
@@ -73,8 +72,8 @@ def action_account_policy(
             f"change only the annotation {Freeze.annotation} of a pool",
         ),
         ("UPDATE", "nodes"): (
-            _annotates(KeepOff.annotation),
-            f"change only the annotation {KeepOff.annotation} of a slot",
+            _annotates(StoredRequests.annotation),
+            f"change only the annotation {StoredRequests.annotation} of a slot",
         ),
         ("UPDATE", "scheduledmachines"): (
             _returns_or_annotates(schedule_annotations),

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim, Reason, ReclaimSource
-from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL, SCALE_DOWNS, SOURCES
 from homelab_autoscaler.install.policies.builder import (
     Policy,
     changed_keys,
@@ -60,11 +60,11 @@ def user_policies(install: InstallNamespaces) -> list[Policy]:
 
 def _claims_policy(conditions: dict[str, str]) -> Policy:
     claims = NodeClaim.resource
-    operator_only = [str(source.call) for source in SOURCES.values() if source.manager_only]
+    operator_only = [
+        str(source.call) for source in SOURCES.values() if source not in {MANUAL, AUTOSCALER, *SCALE_DOWNS}
+    ]
     # The commands `claim` and `unclaim` write these annotations.
     may_be_written = (
-        f"oldObject == null && key in {[names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM]} || "
-        f"key == '{names.ANNOTATION_POOL_CLAIM}' || "
         f"key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
         f"variables.after[key] in ['{Reason.UNCLAIMED}', '{Reason.DELETED_BY_HAND}']"
     )

@@ -49,7 +49,7 @@ CONNECTIONS_POLICY: Final = f"{MANAGER}-pool-connections"
 
 _JOB_CONTROLLER_USERS: Final = ["system:serviceaccount:kube-system:job-controller", "system:kube-controller-manager"]
 """The users that create the pods of Jobs. The second applies if controllers have no separate ServiceAccounts."""
-_JOB_TYPES: Final = [names.JOB_TYPE_STARTUP, names.JOB_TYPE_PROBE]
+_JOB_TYPES: Final = [names.JOB_TYPE_STARTUP, names.JOB_TYPE_WAKE, names.JOB_TYPE_PROBE]
 _ALLOWED_VOLUMES: Final = (
     "configMap",
     "csi",

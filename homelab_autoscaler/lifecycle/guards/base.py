@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Group, Node, SlotCondition
 from homelab_autoscaler.lifecycle import power_on
-from homelab_autoscaler.lifecycle.intent import SourceState
+from homelab_autoscaler.lifecycle.requests import RequestInput, SourceState
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -28,8 +28,6 @@ if TYPE_CHECKING:
 class Alternative(Enum):
     """What the slot controller does instead of a shutdown."""
 
-    HAND_OVER = auto()
-    KEEP_ON = auto()
     ADOPT = auto()
     LEAVE_TO_OWNER = auto()
 
@@ -185,6 +183,11 @@ class GuardInput:
     def power_on_record(self) -> PowerOnRecord:
         """Who powered the machine on, including evidence that the slot does not store yet."""
         return power_on.current_record(self.snapshot, self.settings)
+
+    @property
+    def request_input(self) -> RequestInput:
+        """The input for finding the machine's requests."""
+        return RequestInput(self.snapshot, self.settings, self.operator)
 
     def after(self, seconds: float) -> datetime:
         """Return the time that is this many seconds after the snapshot was read."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.hosts import find_deleted_dependent, find_host_problem, find_running_dependent
-from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE, HostRecord
 
 
@@ -13,7 +12,7 @@ def host_not_ready(inputs: GuardInput) -> Blocked | None:
     snapshot, until = inputs.snapshot, inputs.after(inputs.settings.retry_interval)
     if not snapshot.awaited_host:
         return None
-    if problem := find_host_problem(snapshot, IntentInput(snapshot, inputs.settings, inputs.operator)):
+    if problem := find_host_problem(snapshot, inputs.request_input):
         return Blocked(HOST_UNAVAILABLE, problem, until)
     return Blocked("WaitingForHost", f"waiting for its host {snapshot.awaited_host} to become ready", until)
 

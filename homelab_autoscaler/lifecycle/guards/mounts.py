@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.claim.takeover import MOUNTED, MOUNTS_UNKNOWN
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.hosts import waits_in_power_cut
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on, shed_drain_timeout
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.guards.base import GuardInput
+
+
+MOUNTED: Final = "Mounted"
 
 
 def mounted(inputs: GuardInput) -> Blocked | None:
@@ -19,7 +21,7 @@ def mounted(inputs: GuardInput) -> Blocked | None:
     if snapshot.slot.spec.probe is None:
         return None
     # The forced shutdown of a host can wait for hours, so it must not affect the mounts that begin meanwhile.
-    if (snapshot.takeover.is_forced or is_kill_switch_on(snapshot)) and not snapshot.is_host:
+    if (snapshot.is_forced or snapshot.has_kill_switch_on) and not snapshot.is_host:
         return None
     if shed_drain_timeout(snapshot) is not None:
         return _wait_for_shed_nodes(inputs)
@@ -29,7 +31,7 @@ def mounted(inputs: GuardInput) -> Blocked | None:
     until = inputs.after(inputs.settings.retry_interval)
     if pods is None:
         message = "the operator cannot read the pods and volumes, so a share may be mounted. If this lasts, run"
-        return Blocked(MOUNTS_UNKNOWN, f"{message} `homelab-autoscaler doctor`{force}", until, Effect.CANCEL)
+        return Blocked("MountsUnknown", f"{message} `homelab-autoscaler doctor`{force}", until, Effect.CANCEL)
     if not pods:
         return None
     return Blocked(MOUNTED, f"the machine stays on while pod {pods[0]} mounts its share{force}", until, Effect.CANCEL)

@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
-    from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
     from homelab_autoscaler.lifecycle.lock import LockHeldError, SlotLocks
+    from homelab_autoscaler.lifecycle.requests import ScheduleLookup, SourceRow
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.snapshot_readers import (
         CachedSnapshotReader,
@@ -67,13 +67,12 @@ class RunningOperatorState(OperatorState):
         checked_ups: The namespace and name of each Group whose UPS the UPS controller has tried to read.
     """
 
-    schedules: ScheduleLookup
     started_at: datetime
 
     def __init__(
-        self, deps: _Readers, namespace: str | None, schedules: ScheduleLookup, intent_rows: Sequence[IntentRow]
+        self, deps: _Readers, namespace: str | None, schedules: ScheduleLookup, sources: Sequence[SourceRow]
     ) -> None:
-        super().__init__(schedules, intent_rows)
+        self.schedules, self.sources = schedules, sources
         self.protection, self.started_at = deps.protection, deps.clock.now()
         self.checked_ups: set[tuple[str, str]] = set()
         self._deps, self._namespace = deps, namespace
@@ -166,7 +165,8 @@ class RunningOperatorState(OperatorState):
                 snapshot, deps.settings, cached.jobs.list(), cached.claims.list(), cached.slots.list()
             )
         # List the Jobs first. If a Job finishes between the two lists, its claim shows the startup.
-        jobs = deps.client.list(Job, namespace, label_selector=f"{names.LABEL_JOB_TYPE}={names.JOB_TYPE_STARTUP}").items
+        selector = f"{names.LABEL_JOB_TYPE} in ({names.JOB_TYPE_STARTUP},{names.JOB_TYPE_WAKE})"
+        jobs = deps.client.list(Job, namespace, label_selector=selector).items
         claims, slots = deps.client.list(NodeClaim, namespace).items, deps.client.list(Node, namespace).items
         return find_circuit_wait(snapshot, deps.settings, jobs, claims, slots)
 

@@ -9,9 +9,8 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
 from homelab_autoscaler.lifecycle import activity, events, manual_power_on, missing_kubelet, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
-from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, power_request_of
+from homelab_autoscaler.lifecycle.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
@@ -32,15 +31,12 @@ _INHIBITOR_RETRY_SECONDS: Final = 300
 
 
 def still_requested(inputs: GuardInput) -> Blocked | None:
-    """A machine that another source requests is handed over to a new claim instead of being shut down."""
-    request = find_successor_request(IntentInput(inputs.snapshot, inputs.settings, inputs.operator))
+    """A machine that is wanted gets a new claim instead of a shutdown, except one power cycle after a failed boot."""
+    request = find_next_request(inputs.request_input)
     if request is None:
         return None
-    due_at = successor_due_at(inputs.snapshot, request, inputs.settings)
-    waiting = conditions.still_requested(describe_successor(inputs.snapshot, request, due_at))
-    # A successor aborts the drain. Without one, the drain's timeout would expire during the wait.
-    effect = Effect.CANCEL if request.waits_for_node else Effect.DELAY
-    return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval), effect)
+    waiting = conditions.still_requested(describe_next_claim(inputs.request_input, request))
+    return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval))
 
 
 def kept_on(inputs: GuardInput) -> Blocked | None:
@@ -53,13 +49,13 @@ def kept_on(inputs: GuardInput) -> Blocked | None:
 
 
 def adoptable(inputs: GuardInput) -> Blocked | None:
-    """A running machine whose slot was never used is claimed if its pool adopts machines."""
+    """A running machine whose slot was never used is adopted if its pool adopts machines."""
     snapshot, slot = inputs.snapshot, inputs.snapshot.slot
     if (
         not _is_new_slot(snapshot)
         or snapshot.keep_off
         or protected_node(inputs)
-        or inputs.operator.schedule_objection(snapshot, None)  # The schedule would release the claim at once.
+        or inputs.operator.schedules.why_closed(snapshot)
         or snapshot.group is None
         or not snapshot.group.spec.adopt_running_machines
     ):
@@ -152,8 +148,8 @@ def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:
     name = inputs.snapshot.slot.name
     message = (
         f"claim {claim_name} failed, but machine {name} stays on because the operator did not power it on. Fix the "
-        f"cause, then run `homelab-autoscaler claim {name}`. To power it off, run `homelab-autoscaler unclaim {name}` "
-        "after that"
+        f"cause, then run `homelab-autoscaler claim {name}`. To power it off, run `homelab-autoscaler unclaim {name} "
+        "--force`"
     )
     return Blocked("LeftRunning", message, effect=Effect.CANCEL, condition_type=SlotCondition.NEEDS_HUMAN)
 
@@ -250,7 +246,7 @@ def activity_unchecked(inputs: GuardInput) -> Blocked | None:
 def retry_backoff(inputs: GuardInput) -> Blocked | None:
     """Wait before repeating a Job that changed nothing. A request can take the machine back in the meantime."""
     snapshot, record = inputs.snapshot, inputs.snapshot.shutdown_record
-    refused_at = snapshot.takeover.refused_at
+    refused_at = snapshot.take_back.refused_at
     if refused_at is None or not snapshot.is_running:
         return None
     until = refused_at + timedelta(seconds=_retry_delay(snapshot, inputs.settings))
@@ -268,7 +264,7 @@ def _retry_delay(snapshot: SlotSnapshot, settings: Settings) -> float:
     if not record.inhibited:
         return settings.power_off_wait
     # After an answer, the activity check decides when to try again.
-    return 0 if snapshot.takeover.was_checked_since_refusal else _INHIBITOR_RETRY_SECONDS
+    return 0 if snapshot.take_back.was_checked_since_refusal else _INHIBITOR_RETRY_SECONDS
 
 
 def _was_created_without_override(job: Job) -> bool:

@@ -4,43 +4,29 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
-from homelab_autoscaler.claim.sources import may_power_on
+from homelab_autoscaler.claim.deadlines import is_past_deadline
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.slot.keep_off import unreadable_keep_off
 from homelab_autoscaler.slot.paused_timers import PausedTimers
+from homelab_autoscaler.slot.requests import why_unreadable
 
 
-def claim_expired(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine for a claim whose `expiresAt` has passed."""
-    claim = inputs.snapshot.owning_claim
-    if claim is None or not is_expired(claim, inputs.snapshot.now):
+def not_woken(inputs: GuardInput) -> Blocked | None:
+    """Start a machine only while a request that wakes it counts, and its stored requests are readable."""
+    slot, requests = inputs.snapshot.slot, inputs.request_input
+    if problem := why_unreadable(slot):
+        return Blocked("RequestsUnreadable", f"the machine is not powered on, because {problem}")
+    if requests.wakes:
         return None
-    return Blocked.without_condition("Expired", "the claim has expired", Effect.CANCEL)
-
-
-def kept_off(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine that a user keeps off. Unless the value is unreadable, its claim is about to end."""
-    if problem := unreadable_keep_off(inputs.snapshot.slot):
-        return Blocked("KeptOff", f"the machine is not powered on, because {problem}")
-    if (keep_off := inputs.snapshot.keep_off) is None:
-        return None
-    return Blocked.without_condition("KeptOff", f"the machine is {keep_off.describe()}", Effect.CANCEL, keep_off.until)
-
-
-def never_powers_on(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine for a claim that only keeps it on, for example after a manual power-on."""
-    claim = inputs.snapshot.owning_claim
-    if claim is None or may_power_on(claim):
-        return None
+    if not requests.counted:
+        return Blocked.without_condition("NotRequested", "nothing requests the machine any more", Effect.DELAY)
     message = (
-        f"claim {claim.name} only keeps the machine on while it is running. Power the machine on manually, or run "
-        f"`homelab-autoscaler unclaim {claim.slot_name}`"
+        f"{requests.counted[0].requester} only keeps the machine on while it is running. To power it on, run "
+        f"`homelab-autoscaler claim {slot.name}`"
     )
-    return Blocked("PoweredOnManually", message, effect=Effect.CANCEL)
+    return Blocked("NotWoken", message)
 
 
 def already_running(inputs: GuardInput) -> Blocked | None:
@@ -68,16 +54,6 @@ def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
         return None
     message = f"waiting for the operator to check the attempt limit and deadline of claim {claim.name}"
     return Blocked.without_condition("ClaimNotAdmitted", message, Effect.PAUSE)
-
-
-def schedule_closed(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine for a claim that a schedule is about to release, for example at the end of a window."""
-    claim = inputs.snapshot.owning_claim
-    objection = inputs.operator.schedule_objection(inputs.snapshot, claim) if claim else ""
-    if not objection:
-        return None
-    until = inputs.after(inputs.settings.retry_interval)
-    return Blocked.without_condition("ScheduleClosed", objection, Effect.DELAY, until)
 
 
 def node_renamed(inputs: GuardInput) -> Blocked | None:

@@ -53,20 +53,17 @@ GUARDS: Final = (
     Guard(common.previous_controller, BOTH, when_shed=KEEPS_CLAIM),
     Guard(standalone.unprobed, BOTH, stops_unsuspended_job=False),
     Guard(common.no_longer_requested, BOTH),
-    Guard(startup.claim_expired, STARTUP),
-    Guard(startup.kept_off, STARTUP),
-    Guard(startup.never_powers_on, STARTUP),
-    Guard(shutdown.still_requested, SHUTDOWN, alternative=Alternative.HAND_OVER),
+    Guard(shutdown.still_requested, SHUTDOWN),
     Guard(common.frozen, BOTH, when_shed=KEEPS_CLAIM),
     Guard(common.ups_unread, BOTH, stops_unsuspended_job=False),
     Guard(startup.already_running, STARTUP),
     Guard(startup.power_cut, STARTUP),
+    Guard(startup.not_woken, STARTUP),
     Guard(startup.claim_not_admitted, STARTUP, stops_unsuspended_job=False),
-    Guard(startup.schedule_closed, STARTUP),
     Guard(startup.node_renamed, STARTUP),
     Guard(startup.earlier_boot, STARTUP, stops_unsuspended_job=False),
     Guard(hosts.host_not_ready, STARTUP, stops_unsuspended_job=False),
-    Guard(shutdown.kept_on, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.KEEP_ON),
+    Guard(shutdown.kept_on, SHUTDOWN, when_shed=SKIPPED),
     Guard(shutdown.adoptable, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.ADOPT),
     Guard(standalone.left_on, SHUTDOWN),
     Guard(shutdown.never_used, SHUTDOWN, when_shed=SKIPPED),
@@ -120,3 +117,10 @@ def all_blockers(inputs: GuardInput, *, assume_due: bool = False) -> Iterator[Bl
 def keeps_claim_when_shed(inputs: GuardInput) -> bool:
     """Return whether a guard keeps the machine on, with its claim, although its pool is shed."""
     return any(guard.check(inputs) for guard in GUARDS if guard.when_shed is KEEPS_CLAIM)
+
+
+def blocks_repeated_startup(inputs: GuardInput) -> bool:
+    """Return whether a guard forbids repeating a harmless startup. Such a startup cannot disturb a boot."""
+    skipped = (common.no_longer_requested, startup.already_running, startup.earlier_boot)
+    checks = (guard.check for guard in GUARDS if Operation.START_NODE in guard.operations)
+    return any(check(inputs) for check in checks if check not in skipped)

@@ -203,16 +203,16 @@ class JobClient:
         return False
 
     def stop_orphaned_pods(self, slot: Node) -> bool:
-        """Delete probe pods, and pods that are still running although their lifecycle Job has ended.
+        """Delete probe and wake pods, and pods that are still running although their lifecycle Job has ended.
 
-        Jobs are read uncached, so a stale cache cannot make the pod of an unfinished Job look orphaned. A probe is not
-        a lifecycle Job, so its pod always counts as orphaned. It must not run alongside a power operation.
+        Jobs are read uncached, so a stale cache cannot make the pod of an unfinished Job look orphaned. A probe or a
+        wake is not a lifecycle Job, so its pod always counts as orphaned. It must not run alongside a power operation.
 
         Returns:
             True while any such pod exists. No other operation may start on the slot until then.
         """
         slot_selector = f"{names.LABEL_NODE}={label_value(slot.name, slot.uid)}"
-        job_types = ",".join(sorted({*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_PROBE}))
+        job_types = ",".join(sorted({*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_PROBE, names.JOB_TYPE_WAKE}))
         selector = f"{slot_selector},{names.LABEL_JOB_TYPE} in ({job_types})"
         pods = self._client.list(Pod, slot.namespace, label_selector=selector).items
         # Any kubelet can create a mirror pod with these labels.

@@ -17,7 +17,13 @@ from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_autoscaler.claim.names import job_name, label_value, slot_labels
 from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, configure_driver_container, lan_affinity
 from homelab_autoscaler.power.request import CHECK_CONTAINER, CONTAINER
-from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID
+from homelab_autoscaler.slot.job_identity import (
+    ENV_CLAIM_UID,
+    ENV_JOB_TYPE,
+    ENV_SLOT,
+    ENV_SLOT_UID,
+    LIFECYCLE_JOB_TYPES,
+)
 from homelab_autoscaler.slot.pod_policy import TOKEN_DIRECTORY, token_not_mounted_reason
 
 if TYPE_CHECKING:
@@ -86,11 +92,11 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
     options: JobOptions,
     pool_nodes: Sequence[str] = (),
 ) -> JsonObject:
-    """Return the manifest of a lifecycle Job. All types except probes and activity checks are suspended.
+    """Return the manifest of a lifecycle Job. A startup, shutdown or reclaim Job is suspended.
 
     Args:
         name: The Job's deterministic name.
-        job_type: `startup`, `shutdown`, `reclaim`, `probe` or `activity`.
+        job_type: `startup`, `shutdown`, `reclaim`, `probe`, `activity` or `wake`.
         slot: An owner of the Job. It is the controller owner if there is no claim.
         claim: The claim that requests the operation, which becomes the controller owner.
         command: What the Job runs: a power driver, with its instructions in `command.request`, or a script.
@@ -121,7 +127,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
             "ownerReferences": [reference.to_json() for reference in owners],
         },
         "spec": {
-            "suspend": job_type not in {names.JOB_TYPE_PROBE, names.JOB_TYPE_ACTIVITY},
+            "suspend": job_type in LIFECYCLE_JOB_TYPES,
             "backoffLimit": 0,
             "activeDeadlineSeconds": pod.timeout_seconds + (CHECK_CONTAINER_SECONDS if command.check else 0),
             "ttlSecondsAfterFinished": pod.job_ttl,

@@ -14,7 +14,7 @@ from homelab_api.core import CoreNode, Taint
 from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import SCALABLE, WAKE_ON_DEMAND, current_sources
 from homelab_autoscaler.lifecycle.node.applied import metadata_changes
 from homelab_autoscaler.phase import (
     has_foreign_cordon,
@@ -123,20 +123,11 @@ def on_demand_taint_patch(node: CoreNode, group: Group | None) -> JsonObject:
     return {"spec": {"taints": [taint.to_json() for taint in (*own, *others)]}}
 
 
-def should_disable_scale_down(claim: NodeClaim | None, group: Group | None, *, scheduled: bool) -> bool:
-    """Return whether Cluster Autoscaler must keep the machine, because a person or a schedule wants it on.
-
-    Args:
-        claim: The slot's active claim.
-        group: The slot's pool.
-        scheduled: Whether a schedule currently wants the machine on, regardless of who created the claim.
-    """
-    if scheduled or claim is None:
-        return scheduled
-    source = source_of(claim)
-    if source.released_when_idle and group is not None and not group.uses_cluster_autoscaler:
-        return False  # This leaves the annotation to users, who set it to prevent the release.
-    return source.protects_from_scale_down
+def should_disable_scale_down(claim: NodeClaim, group: Group) -> bool:
+    """Return whether Cluster Autoscaler must keep the claim's machine, because of a request that it cannot end."""
+    # Where pods alone decide, the annotation is left to users, who set it to prevent the idle release.
+    unprotected = SCALABLE if group.uses_cluster_autoscaler else {*SCALABLE, WAKE_ON_DEMAND}
+    return not current_sources(claim) <= unprotected
 
 
 def scale_down_patch(node: CoreNode, *, disable: bool) -> JsonObject:
@@ -164,14 +155,14 @@ def _scale_down_annotations(node: CoreNode, *, disable: bool) -> dict[str, str |
     return {ownership_key: None, disabled_key: None} if disabled else {ownership_key: None}
 
 
-def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, scheduled: bool = False) -> JsonObject:
+def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim) -> JsonObject:
     """Return a patch that makes a booted Node available to its pool.
 
-    It applies the configured labels, annotations and taints, and updates `scale-down-disabled` (see
-    `should_disable_scale_down` for `scheduled`). It removes the operator's own cordon, the draining, returning and
-    startup taints, and the autoscaler's leftover cordon and deletion taints.
+    It applies the configured labels, annotations and taints, and updates `scale-down-disabled`. It removes the
+    operator's own cordon, the draining, returning and startup taints, and the autoscaler's leftover cordon and deletion
+    taints.
     """
-    annotations = _scale_down_annotations(node, disable=should_disable_scale_down(claim, group, scheduled=scheduled))
+    annotations = _scale_down_annotations(node, disable=should_disable_scale_down(claim, group))
     spec: JsonObject = {}
     if node.spec.unschedulable and not has_foreign_cordon(node):
         spec["unschedulable"] = None

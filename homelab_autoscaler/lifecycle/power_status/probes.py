@@ -36,11 +36,11 @@ from homelab_autoscaler.lifecycle.jobs.command import (
     with_transcript,
 )
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
-from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status.condition import NO_RESULT_MESSAGE
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import MAX_MESSAGE_LENGTH, PowerResult
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
 from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
-from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
+from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.shutdown_record import next_attempt_or_retry_at
 
 if TYPE_CHECKING:

@@ -31,7 +31,6 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     find_replacements,
     forces_on_timeout,
     is_ignored_replacement,
-    is_kill_switch_on,
     pods_to_wait_for,
     shed_drain_timeout,
     skips_waits,
@@ -300,7 +299,7 @@ class ShutdownDrainer:
 def _cancel_hint(snapshot: SlotSnapshot) -> str:
     """Return a period and the sentence on how to cancel the shutdown, or "" if no command cancels it."""
     name = snapshot.slot.name
-    if snapshot.is_shed or is_kill_switch_on(snapshot):
+    if snapshot.is_shed or snapshot.has_kill_switch_on:
         return ""
     hint = f". To cancel the shutdown, run `homelab-autoscaler claim {name}`"
     if snapshot.keep_off:

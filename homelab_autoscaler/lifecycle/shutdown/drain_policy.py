@@ -10,11 +10,11 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason, UpsState
-from homelab_autoscaler.claim.takeover import Cause, Stage, Taker
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
 from homelab_autoscaler.lifecycle.node.patches import drain_taint_time, is_unschedulable
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
-from homelab_autoscaler.lifecycle.slot_objects import effective_schedule, is_on_demand_outside_windows
+from homelab_autoscaler.lifecycle.slot_objects import is_on_demand_outside_windows
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.moved_pods import owner_uid
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -69,7 +69,7 @@ def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
 
 def effective_drain_spec(snapshot: SlotSnapshot) -> Drain:
     """Return the pool's drain settings, changed by the claim's timeout and by the cases that always force."""
-    if is_kill_switch_on(snapshot) or snapshot.takeover.is_forced:
+    if snapshot.has_kill_switch_on or snapshot.is_forced:
         return Drain(timeout=timedelta(), on_timeout=OnDrainTimeout.FORCE)
     if (timeout := shed_drain_timeout(snapshot)) is not None:
         return Drain(timeout=timeout, on_timeout=OnDrainTimeout.FORCE)
@@ -154,7 +154,7 @@ def _is_created_since(pod: Pod, at: datetime) -> bool:
 
 def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> bool:
     """Return whether the drain is forced at its timeout. `pods` are the remaining pods, or None if they are unknown."""
-    if is_kill_switch_on(snapshot) or snapshot.takeover.is_forced or shed_drain_timeout(snapshot) is not None:
+    if snapshot.has_kill_switch_on or snapshot.is_forced or shed_drain_timeout(snapshot) is not None:
         return True
     if is_cancelled_if_stuck(snapshot) and (pods is None or any(map(is_instance_manager, pods))):
         return False  # The machine may have the last replica of a Longhorn volume. The release is given up instead.
@@ -172,7 +172,7 @@ def describe_force_limit(snapshot: SlotSnapshot) -> str:
 
 def skips_waits(snapshot: SlotSnapshot) -> bool:
     """Return whether the power-off waits neither for deleted pods to exit nor for volumes to detach."""
-    if not snapshot.needs_drain or is_kill_switch_on(snapshot):
+    if not snapshot.needs_drain or snapshot.has_kill_switch_on:
         return True
     if (timeout := shed_drain_timeout(snapshot)) is not None:
         return timeout == timedelta()
@@ -189,23 +189,16 @@ def shed_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
 
 def is_cancelled_if_stuck(snapshot: SlotSnapshot) -> bool:
     """Return whether wake on demand takes the machine back if its drain makes no progress."""
-    claim, group, takeover = snapshot.owning_claim, snapshot.group, snapshot.takeover
-    if claim is None or not claim.deleting or takeover.taker(Stage.STUCK) is not Taker.AUTOMATIC:
+    claim, group = snapshot.owning_claim, snapshot.group
+    if claim is None or not claim.deleting or snapshot.is_kept_from_pods:
         return False
     is_closed = end_reason(claim) is Reason.SCHEDULE_ENDED and not is_on_demand_outside_windows(snapshot.schedules)
-    return takeover.cause is Cause.IDLE or (
-        group is not None and group.spec.wake_on_demand is not None and not is_closed
-    )
+    is_on_demand = source_of(claim) is WAKE_ON_DEMAND or (group is not None and group.spec.wake_on_demand is not None)
+    return is_on_demand and not is_closed
 
 
 def _pool_drain_spec(snapshot: SlotSnapshot) -> Drain:
     return snapshot.group.spec.drain if snapshot.group else Drain()
-
-
-def is_kill_switch_on(snapshot: SlotSnapshot) -> bool:
-    """Return whether the kill switch of the slot's schedule is on."""
-    schedule = effective_schedule(snapshot.schedules)
-    return schedule is not None and schedule.spec.kill_switch
 
 
 def _failed_boot_at(snapshot: SlotSnapshot) -> datetime | None:

@@ -22,12 +22,11 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_autoscaler.lifecycle import activity, boot, events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
-from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request
-from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
-from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.next_claim import describe_next_claim, find_next_request
+from homelab_autoscaler.lifecycle.requests import RequestInput
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait
@@ -37,6 +36,7 @@ from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionCont
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.lock import LockKind
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
@@ -94,8 +94,6 @@ def lock_slot(ctx: TransitionContext) -> None:
         sequence = shutdown_sequence(ctx.slot) + 1
         annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] = str(sequence)
         record = _started_record(ctx, shutdown_job_name(ctx.slot, sequence))
-        if ctx.claim is None and snapshot.takeover.is_forced:
-            annotations[names.ANNOTATION_FORCE_DRAIN] = record.job_name  # The request also applies to the retry.
     if drain_start is None and snapshot.needs_drain:
         drain_start = snapshot.now.replace(microsecond=0)
     record = record.with_drain(drain_start, claim_drain_timeout(snapshot))
@@ -246,16 +244,16 @@ def _advance_drain(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait 
         snapshot,
         partial(_write_record, ctx),
         already_reported=record.volume_wait_started_at is not None,
-        find_objection=partial(_wait_for_successor, ctx, snapshot),
+        find_objection=partial(_wait_for_next_claim, ctx, snapshot),
     )
 
 
-def _wait_for_successor(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait | None:
-    """Stop the drain if a source requests the machine, for example for a pod that arrived just before the cordon."""
-    request = find_successor_request(IntentInput(snapshot, ctx.deps.settings, ctx.deps.operator.with_uncached_reads()))
-    if request is None:
+def _wait_for_next_claim(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait | None:
+    """Stop the drain if the machine is wanted, for example for a pod that arrived just before the cordon."""
+    inputs = RequestInput(snapshot, ctx.deps.settings, ctx.deps.operator.with_uncached_reads())
+    if (request := find_next_request(inputs)) is None:
         return None
-    waiting = conditions.still_requested(describe_successor(snapshot, request, due_at=None))
+    waiting = conditions.still_requested(describe_next_claim(inputs, request))
     return DrainWait(ctx.deps.after_requeue_delay(snapshot.now), (waiting,))
 
 
@@ -281,7 +279,7 @@ def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownRecord:
     window = timedelta(seconds=0 if ctx.snapshot.is_shed else ctx.deps.settings.flapping_window)
     record = ctx.snapshot.shutdown_record.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
     evicted_once = record.evicted_once if current_drain_start(ctx.snapshot) else ()  # A retry continues the drain.
-    return replace(record, earlier_sent_at=ctx.snapshot.takeover.maybe_sent_at, evicted_once=evicted_once)
+    return replace(record, earlier_sent_at=ctx.snapshot.take_back.maybe_sent_at, evicted_once=evicted_once)
 
 
 def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str | None]) -> None:

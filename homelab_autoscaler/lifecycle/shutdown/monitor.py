@@ -18,7 +18,6 @@ from homelab_autoscaler.lifecycle import activity, boot, events, power_on
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
-from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.power.request import PowerAction
@@ -28,6 +27,7 @@ from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
@@ -150,8 +150,6 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
         )
         if end.event is EndEvent.JOB_COMPLETED:
             ended_record = _with_ended_boot(ctx, ended_record, renewed_at)
-            if ctx.snapshot.takeover.is_forced:  # Even if the node was empty, so that a late pod does not wake it.
-                ended_record = replace(ended_record, drain_forced_at=record.drain_forced_at or ended_at)
         if ended_record.old_boot_may_run and not (slot.spec.power and slot.spec.power.sleep):
             renewed_at = ""  # The next heartbeat may be part of a slow shutdown, and would not prove a wake.
         annotations |= ended_record.to_annotation() | _activity_changes(ctx, slot, job)

@@ -16,13 +16,13 @@ from homelab_api import names
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, DeniedJob, Effect
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
-from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon, undrain_patch
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ApiError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot.job_identity import is_requested_by
+from homelab_autoscaler.slot.lock import LockKind
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
@@ -74,7 +74,7 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
     The Node also stays cordoned while the command of an earlier Job may still take effect.
     """
     uncordon_error = None
-    if snapshot.node is not None and snapshot.takeover.maybe_sent_at is None:
+    if snapshot.node is not None and snapshot.take_back.maybe_sent_at is None:
         _, uncordon_error = deps.node_writer.try_apply(snapshot.node, undrain_patch(snapshot.node))
     unlock_as_aborted(deps, snapshot)
     message = reason or f"machine {snapshot.slot.name} was claimed again"
@@ -102,7 +102,7 @@ def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
 
 def end_grace_period_without_group(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """Uncordon the Node if its Group disappears during a schedule's grace period. No shutdown will follow."""
-    is_shutting_down = snapshot.shutdown_record.in_progress or snapshot.takeover.maybe_sent_at
+    is_shutting_down = snapshot.shutdown_record.in_progress or snapshot.take_back.maybe_sent_at
     is_own_node = any(claim.committed for claim in snapshot.claims)  # Another slot may name the same Node.
     if is_own_node and has_grace_cordon(snapshot.node) and not is_shutting_down:
         deps.node_writer.uncordon(snapshot.node_name)
@@ -171,7 +171,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     deps.denied_jobs[snapshot.key] = DeniedJob(
         Operation.SHUTDOWN_NODE, claim.uid if claim else "", snapshot.now, reason, snapshot.off_orders
     )
-    if snapshot.node is not None and snapshot.takeover.maybe_sent_at is None:
+    if snapshot.node is not None and snapshot.take_back.maybe_sent_at is None:
         deps.node_writer.uncordon(snapshot.node.name)
     if claim is not None:
         with suppress(ApiError):

@@ -16,18 +16,15 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import NodeClaim, PowerState, Reason
-from homelab_autoscaler.claim.sources import source_of
+from homelab_api.v2alpha1 import NodeClaim, PowerState
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.lifecycle.manual_power_on import kept_on_until
+from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import launch, readiness
-from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import reread
-from homelab_autoscaler.slot.power_cut import unclaimed_since_resume
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -67,7 +64,7 @@ def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: N
     claim, a Job may also have left no trace. The claim then waits for `lock_timeout`, the time after which the operator
     considers an unattended operation to be over.
     """
-    until = snapshot.takeover.outlasted_at(snapshot.node, snapshot.now, settings) or snapshot.now
+    until = snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, settings) or snapshot.now
     if not _is_history_known(snapshot, claim):
         times = (*map(job_ended_at, snapshot.jobs), claim.metadata.creation_timestamp or snapshot.now)
         timeout = timedelta(seconds=settings.lock_timeout)
@@ -77,37 +74,14 @@ def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: N
 
 def _is_history_known(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the shutdown record covers every Job since the machine was powered on."""
-    if source_of(claim).machine_already_running or snapshot.is_recorded_as_owners:
+    if snapshot.is_recorded_as_owners or snapshot.claimed_during_return_grace(claim):
         return True  # The operator has sent no power command since then.
-    if snapshot.claimed_during_return_grace(claim):
-        return True  # No power command is sent during a reclaim.
-    others = (other for other in snapshot.claims if other.uid != claim.uid)
-    is_handover = claim.is_successor or unclaimed_since_resume(snapshot.slot, snapshot.group, others)
-    is_kept_on = snapshot.power_on_record and kept_on_until(snapshot, snapshot.power_on_record)
-    is_followed = (
-        snapshot.slot.spec.probe
-        or is_handover
-        or is_kept_on
-        or _came_on_while_waiting(snapshot, claim)
-        or snapshot.takeover.refused_at
-        or _has_replaced_claim(snapshot)
-    )
-    return bool(is_followed) and not snapshot.shutdown_record.in_progress
-
-
-def _came_on_while_waiting(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the machine booted after the claim was created, for example a guest that starts with its host."""
-    record, created_at = snapshot.power_on_record, claim.metadata.creation_timestamp
-    return bool(record and record.is_manual and record.since and created_at and record.since > created_at)
-
-
-def _has_replaced_claim(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine is still on for a claim that yielded to a user or was superseded while booting."""
-    replaced = (other for other in snapshot.claims if other.status.reason is Reason.SUPERSEDED)
-    return any(
-        other.committed and (source_of(other).yields_to_users or was_superseded_during_boot(other))
-        for other in replaced
-    )
+    drained_at = drain_taint_time(snapshot.node) if snapshot.node else None
+    created_at = snapshot.slot.metadata.creation_timestamp
+    if snapshot.shutdown_record.in_progress or (drained_at and created_at and drained_at <= created_at):
+        return False  # A deleted slot leaves its taint if it may have sent a power-off.
+    has_replaced_claim = any(other.committed and other.uid != claim.uid for other in snapshot.claims)
+    return not claim.is_applied or has_replaced_claim or bool(snapshot.slot.spec.probe or snapshot.take_back.refused_at)
 
 
 def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
@@ -133,7 +107,7 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     deps.unlaunched.discard(snapshot.key)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)
-    if snapshot.takeover.refused_at and snapshot.node and snapshot.is_usable:
+    if snapshot.take_back.refused_at and snapshot.node and snapshot.is_usable:
         deps.node_writer.uncordon(snapshot.node_name)  # The readiness gate would first wait for the next heartbeat.
 
 

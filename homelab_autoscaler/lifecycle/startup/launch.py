@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.claim.sources import FROM_USERS, source_of
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_unsuspend
-from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.missing_kubelet import must_keep_relay_on
 from homelab_autoscaler.lifecycle.node.memory import remember_node
 from homelab_autoscaler.lifecycle.status import conditions
@@ -30,6 +30,7 @@ from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, patch_metadata, reread
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.lock import LockKind
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 if TYPE_CHECKING:
@@ -209,9 +210,9 @@ def _may_keep_running(snapshot: SlotSnapshot) -> bool:
         return True
     if snapshot.shutdown_succeeded_since_boot:
         return False
-    is_successor = claim is not None and claim.is_successor
+    is_retry = claim is not None and not claim.is_applied and (claim.replaced_uid or source_of(claim) in FROM_USERS)
     # A wake packet resumes a suspended kubelet. With an owner or a check, a failed startup may not lead to a reboot.
-    return is_successor or uses_wake_on_lan(slot) or snapshot.has_owner or slot.spec.activity_check is not None
+    return bool(is_retry) or uses_wake_on_lan(slot) or snapshot.has_owner or slot.spec.activity_check is not None
 
 
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:

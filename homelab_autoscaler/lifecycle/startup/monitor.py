@@ -24,7 +24,6 @@ from homelab_autoscaler.lifecycle.guards.base import DeniedJob
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
-from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
@@ -34,6 +33,7 @@ from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import NotFoundError, get_or_none
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
+from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -234,7 +234,7 @@ def _is_only_sending(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bo
 
 
 def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:
-    return uses_wake_on_lan(snapshot.slot) and snapshot.is_usable and snapshot.takeover.maybe_sent_at is None
+    return uses_wake_on_lan(snapshot.slot) and snapshot.is_usable and snapshot.take_back.maybe_sent_at is None
 
 
 def _enforce_job_timeout(

@@ -31,11 +31,9 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
 from homelab_api.v2alpha1.power import Sleep
-from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.names import claim_provider_id
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.lifecycle import events, power_on
-from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.memory import mark_pool_member, restore_patch
@@ -54,6 +52,7 @@ from homelab_autoscaler.lifecycle.startup.overdue import can_pass_gate
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -128,7 +127,7 @@ def _time_limit(
     The time to register counts from the power request and includes the whole Job timeout, even if the Job ended early.
     A script that only sends a packet then gives the machine as much time as one that waits for the boot.
     """
-    node, extra_seconds = snapshot.node, _extra_seconds(settings, snapshot, claim, group)
+    node, extra_seconds = snapshot.node, settings.extra_provision_time(group.spec.max_node_provision_time)
     if snapshot.slot.spec.probe is not None:
         extra_seconds += settings.gate_timeout if snapshot.is_running else 0
         timeout = _registration_timeout(settings, snapshot, extra_seconds)
@@ -175,7 +174,7 @@ def _wait_for_node(
         # this is the other slot's machine under a new name. If it stays Ready, this is a clone, which is allowed.
         identity_known_at = registered_at + timedelta(seconds=deps.settings.heartbeat_timeout * _UNKNOWN_AFTER_FACTOR)
         # A machine that was only disconnected may still carry out its last power-off.
-        outlasted_at = snapshot.takeover.outlasted_at(node, snapshot.now, deps.settings)
+        outlasted_at = snapshot.take_back.outlasted_at(node, snapshot.now, deps.settings)
         if outlasted_at or (snapshot.identity.maybe_wrong_message and snapshot.now < identity_known_at):
             return outlasted_at or identity_known_at
         result, problem = _open_gate(deps, snapshot, claim, group, can_retry=can_retry)
@@ -201,7 +200,7 @@ def _wait_for_probes(
 ) -> OperationEnd | datetime:
     """The gate of a standalone machine. Its probe and its readiness probe have the timeouts of a Node."""
     if snapshot.is_usable:
-        outlasted_at = snapshot.takeover.outlasted_at(None, snapshot.now, deps.settings)
+        outlasted_at = snapshot.take_back.outlasted_at(None, snapshot.now, deps.settings)
         return outlasted_at or OperationEnd(EndEvent.JOB_COMPLETED, claim=claim, passed_gate=True)
     if found_machine_running(snapshot):
         if deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
@@ -283,15 +282,6 @@ def _is_from_before_power_request(snapshot: SlotSnapshot, node: CoreNode, claim:
     return ready.last_transition_time <= requested_at or snapshot.shutdown_record.is_status_at_power_off(node)
 
 
-def _extra_seconds(settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim, group: Group) -> float:
-    """Return the time to add to the timeouts for registration and for the gate."""
-    seconds = settings.extra_provision_time(group.spec.max_node_provision_time)
-    if snapshot.takeover.follows_late_suspend(claim):
-        # The machine may only be disconnected. Wait until the claim's deadline, as the replaced claim would have.
-        seconds += boot_window(claim, snapshot.slot, settings).total_seconds()
-    return seconds
-
-
 def _registration_timeout(settings: Settings, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:
     return timedelta(seconds=settings.registration_timeout(snapshot.slot.spec.startup_timeout) + extra_seconds)
 
@@ -345,13 +335,7 @@ def _open_gate(
         return taint_end or deps.after_requeue_delay(snapshot.now), ""
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
     node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
-    patch = ready_patch(
-        node,
-        snapshot.slot,
-        group,
-        fresh_claim,
-        scheduled=deps.operator.schedules.requires_machine(snapshot.schedules, snapshot.now),
-    )
+    patch = ready_patch(node, snapshot.slot, group, fresh_claim)
     node, patch_error = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
     if patch_error or unusable_reason(node, group.spec.node_readiness_taints) is not None:
         return retry_at, patch_error
@@ -373,7 +357,7 @@ def _is_ready_condition_current(
     """
     if snapshot.shutdown_record.is_status_at_power_off(node):
         return heartbeats.renewed_recently(node)
-    if claim.status.power_requested_at is not None or source_of(claim).machine_already_running:
+    if claim.status.power_requested_at is not None or source_of(claim) in {ADOPTION, MANUAL_POWER_ON}:
         return True
     started_at = claim.status.started_at or snapshot.now
     unknown_by = started_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * settings.heartbeat_timeout)
@@ -416,7 +400,7 @@ def unlock_and_report(ctx: TransitionContext) -> None:
 def remove_own_cordon(ctx: TransitionContext) -> None:
     """Remove the operator's cordon, so that it does not outlive the failed startup."""
     node = ctx.snapshot.node
-    if node is None or ctx.snapshot.namespace_conflict or ctx.snapshot.takeover.maybe_sent_at:
+    if node is None or ctx.snapshot.namespace_conflict or ctx.snapshot.take_back.maybe_sent_at:
         return
     _, error = ctx.deps.node_writer.try_apply(node, undrain_patch(node))
     if error is not None:

@@ -13,13 +13,14 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.deadlines import stuck_timeout
+from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
 from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.job_identity import job_slot_name, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
     from datetime import datetime
 
     from homelab_api.core import Job
@@ -30,12 +31,12 @@ if TYPE_CHECKING:
 
 
 def find_circuit_wait(
-    snapshot: SlotSnapshot, settings: Settings, jobs: Iterable[Job], claims: Iterable[NodeClaim], slots: Iterable[Node]
+    snapshot: SlotSnapshot, settings: Settings, jobs: Sequence[Job], claims: Iterable[NodeClaim], slots: Iterable[Node]
 ) -> Condition | None:
     """Return why the owning claim's startup has to wait for its circuit, or None if it may begin.
 
     It waits if the other machines that are booting, or are waiting with an older claim, use up the limit.
-    `jobs`, `claims` and `slots` are those of all pools.
+    A wake Job counts as a boot for as long as it exists. `jobs`, `claims` and `slots` are those of all pools.
     """
     circuit, own_claim, now = snapshot.slot.spec.circuit, snapshot.owning_claim, snapshot.now
     assert circuit is not None
@@ -45,6 +46,8 @@ def find_circuit_wait(
             limit = min(limit, slot.spec.circuit.max_booting)
             others[slot.namespace, slot.name] = slot
     ahead = {(job.namespace, job_slot_name(job)) for job in jobs if _is_active_startup(job, now, settings)}
+    waking = {key for job in jobs for key in slot_of_probe(job, names.JOB_TYPE_WAKE)}
+    ahead |= {key for key in others if "/".join(key) in waking}
     for claim in claims:
         other = others.get(key := (claim.namespace, claim.slot_name))
         is_older = own_claim is not None and _age_order(claim, now) < _age_order(own_claim, now)

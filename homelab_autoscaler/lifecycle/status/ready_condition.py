@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity, new_condition
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
-from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
@@ -54,7 +53,8 @@ def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
         return True
     if snapshot.power is PowerState.ON and (unusable_node_wait(snapshot) or snapshot.return_grace_until):
         return True
-    if snapshot.power is PowerState.OFF and find_claim_to_renew(snapshot.slot, snapshot.claims):
+    record = snapshot.stored_requests
+    if snapshot.power is PowerState.OFF and (record.on or record.scripts) and not snapshot.is_kept_from_pods:
         return False
     is_settled = matching_rule(snapshot.decision_input()).name in _SETTLED_RULES
     return is_settled or (snapshot.owning_claim is None and is_left_on(snapshot))

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.meta import Condition, JsonObject
-    from homelab_api.v2alpha1 import Node
+    from homelab_api.v2alpha1 import Node, RequestStatus
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.status.metering import Metering
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
@@ -49,7 +49,11 @@ class SlotStatusWriter:
         self._settings = settings
 
     def write_reconciled(
-        self, snapshot: SlotSnapshot, changes: Iterable[Condition] = (), drop: Sequence[str] = ()
+        self,
+        snapshot: SlotSnapshot,
+        changes: Iterable[Condition] = (),
+        drop: Sequence[str] = (),
+        requests: Sequence[RequestStatus] = (),
     ) -> bool:
         """Write the status at the end of a reconcile.
 
@@ -57,6 +61,7 @@ class SlotStatusWriter:
             snapshot: The snapshot that the reconcile used.
             changes: Conditions to merge.
             drop: Condition types to remove.
+            requests: The machine's requests.
 
         Returns:
             False on a conflict. The caller should then retry with a new snapshot.
@@ -65,6 +70,8 @@ class SlotStatusWriter:
         agrees_with_observation = recorded_power is None or recorded_power == snapshot.power
         conditions = _merged_conditions(snapshot, changes, drop)
         fields = self._state_fields(snapshot, conditions) if agrees_with_observation else {}
+        if list(requests) != snapshot.slot.status.requests:
+            fields["requests"] = [entry.to_json() for entry in requests]
         # Only the slot controller validates the spec, so the other writers must not report it as observed.
         if snapshot.slot.status.observed_generation != snapshot.slot.metadata.generation:
             fields["observedGeneration"] = snapshot.slot.metadata.generation

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
 from homelab_autoscaler.claim.names import parse_claim_provider_id
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import is_background
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.phase import find_owning_claim, is_being_scaled_down, observed_power
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
@@ -268,7 +268,7 @@ class PoolState:
         if self.protection.reason(slot.spec.kubernetes_node_name, node, slot):
             return False  # The autoscaler would taint and drain it with its own permissions.
         claim = _owning_claim(objects, slot)
-        if claim and claim.active and not (source_of(claim).is_background or objects.is_reclaimed(slot)):
+        if claim and claim.active and not (is_background(claim) or objects.is_reclaimed(slot)):
             return not (is_reused_node_starting(claim, node) or _waits_for_pool_labels(ref, claim, node))
         if node is None or not is_being_scaled_down(node):
             return False

@@ -13,14 +13,14 @@ from homelab_api import names
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.availability import (
-    IGNORED_IN_HANDOVER,
+    IGNORED_WHILE_RUNNING,
     AvailabilityInput,
     find_obstacles,
-    is_ready_for_handover,
+    is_running_and_free,
 )
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.ranking import SlotRank, failure_period_end, slot_rank
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON, is_background, source_of
 from homelab_autoscaler.phase import has_lasting_cordon, observed_power
 from homelab_autoscaler.slot.freeze import find_active_freeze
 
@@ -186,24 +186,24 @@ def build_view(
     for slot in slots:
         claims = objects.claims_of(slot.name, slot.namespace)
         # The autoscaler sees the machine of a background claim as a free slot.
-        visible = [claim for claim in claims if not source_of(claim).is_background]
+        visible = [claim for claim in claims if not is_background(claim)]
         active_claims.extend((slot, claim) for claim in visible if claim.active)
         failed_boots.extend((slot, claim) for claim in visible if is_unacknowledged_boot_failure(claim))
         if any(claim.wants_machine for claim in visible):
             continue
         availability = objects.availability_input(slot, group)
         schedules = objects.schedules_of(slot)
-        is_handover = is_ready_for_handover(availability)
+        is_running = is_running_and_free(availability)
         reason = (
-            _unavailable_reason(availability, schedules, now, settings, schedule_evaluator, is_handover=is_handover)
+            _unavailable_reason(availability, schedules, now, settings, schedule_evaluator, is_running=is_running)
             or freeze_message
         )
         if reason is None:
             free.append(slot)
             current = _with_last_claim(slot, claims)
-            ranks[slot.name] = slot_rank(current, availability.node, now, settings, is_running=is_handover)
+            ranks[slot.name] = slot_rank(current, availability.node, now, settings, is_running=is_running)
             retry_at = failure_period_end(current, now, settings.wake_backoff * _RETRY_PAUSE_SHARE)
-            just_failed += retry_at is not None and not is_handover
+            just_failed += retry_at is not None and not is_running
         else:
             unavailable[slot.name] = reason
     instances = _instances_by_id(objects, active_claims, failed_boots)
@@ -259,11 +259,11 @@ def _unavailable_reason(
     settings: Settings,
     schedule_evaluator: SlotSchedules,
     *,
-    is_handover: bool,
+    is_running: bool,
 ) -> str | None:
     """Return the first reason why the slot cannot be claimed, or None if it is free."""
     for obstacle in find_obstacles(availability, now, settings):
-        if not (is_handover and obstacle.kind in IGNORED_IN_HANDOVER):
+        if not (is_running and obstacle.kind in IGNORED_WHILE_RUNNING):
             return obstacle.message
     closed = schedule_evaluator.find_closed(schedules, now)
     return closed.message if closed is not None else None
@@ -305,7 +305,7 @@ def is_node_of_current_boot(claim: NodeClaim, node: CoreNode | None) -> bool:
     """
     if claim.phase is ClaimPhase.READY:
         return True
-    awaits_power_on = claim.phase in {None, ClaimPhase.PENDING} and not source_of(claim).machine_already_running
+    awaits_power_on = claim.phase in {None, ClaimPhase.PENDING} and source_of(claim) not in {ADOPTION, MANUAL_POWER_ON}
     return is_registered_since_claim(claim, node) if awaits_power_on else is_node_ready_or_new(claim, node)
 
 

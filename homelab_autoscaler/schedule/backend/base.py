@@ -103,7 +103,6 @@ class ObservedMachine:
         returning: The owner has just returned the machine.
         requested_at: When the schedule requested the current machine, or None if something else requested it.
         reclaim_request: An unhandled reclaim request. Always None for slots, which use a NodeReclaim instead.
-        released_at: When a user or the autoscaler deliberately ended the machine's claim, or None.
         refs: The references to store in the status.
         conditions: Conditions to report whichever backend method is called next, mainly MachineReady.
         recheck_at: When to observe again whichever method is called next, or None.
@@ -119,7 +118,6 @@ class ObservedMachine:
     returning: bool = False
     requested_at: datetime | None = None
     reclaim_request: ReclaimRequest | None = None
-    released_at: datetime | None = None
     refs: MachineRefs = field(default_factory=MachineRefs)
     conditions: tuple[Condition, ...] = ()
     recheck_at: datetime | None = None

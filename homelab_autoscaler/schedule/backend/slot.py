@@ -1,17 +1,13 @@
-"""The backend for ScheduledMachines with a `slotRef`. It creates and deletes ordinary NodeClaims.
+"""The backend for ScheduledMachines with a `slotRef`.
 
-During a window, any active claim satisfies the schedule, and that claim is deleted when the window closes. In mode
-OnDemandOutsideWindows, only the schedule's own claim is. The slot controller does all power operations. This backend
-also returns a reclaimed machine when an automatic return is due.
+An open window is a request for the slot's machine, so the slot controller creates and releases the claim. This backend
+reports its state, and returns a reclaimed machine when an automatic return is due.
 
-If several ScheduledMachines refer to one slot, the slot *follows* the oldest one. A schedule only creates a claim if
-the slot is free and follows that schedule. See docs/design/schedules.md.
+If several ScheduledMachines refer to one slot, the slot *follows* the oldest one. See docs/design/schedules.md.
 """
 
 from __future__ import annotations
 
-from contextlib import suppress
-from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
@@ -19,6 +15,7 @@ from homelab_api.fivespot.v1beta1 import (
     ClaimRef,
     MachineCondition,
     MachineReason,
+    Mode,
     ObjectRef,
     ReclaimStatus,
     ScheduledMachine,
@@ -27,11 +24,9 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
-from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
-from homelab_autoscaler.claim.sources import SCHEDULE
-from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, Release
+from homelab_autoscaler.claim.sources import SCHEDULE, current_sources, source_of
 from homelab_autoscaler.lifecycle.manual_power_on import may_window_end_reclaim
-from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
+from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput, SourceState
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.status.ready_condition import is_in_intended_state
 from homelab_autoscaler.reclaim.auto_return import (
@@ -43,47 +38,27 @@ from homelab_autoscaler.reclaim.auto_return import (
     with_return_counted,
 )
 from homelab_autoscaler.reclaim.restore import end_reclaim
-from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.backend.base import (
     BackendResult,
     MachineRefs,
     ObservedMachine,
-    RemovalCause,
     RemovalRequest,
 )
-from homelab_autoscaler.schedule.slot_schedule import (
-    SlotSchedules,
-    has_grace_period,
-    has_lost_schedule,
-    ignores_schedule,
-    is_started,
-    outlasts_window,
-    released_at,
-    schedule_request,
-    was_created_for,
-)
+from homelab_autoscaler.schedule.slot_schedule import has_grace_period, is_started, outlasts_window
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
+    from datetime import datetime
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.intent import SourceState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 
-_REQUEUE_DELAY: Final = timedelta(seconds=1)
-_REMOVALS: Final = frozenset(
-    {
-        ScheduleAction.REMOVE_AFTER_GRACE_PERIOD,
-        ScheduleAction.REMOVE_FOR_KILL_SWITCH,
-        ScheduleAction.REMOVE_FOR_DELETION,
-    }
-)
 _OBSTACLE_REASONS: Final = {
     ObstacleKind.DELETING: MachineReason.INVALID_SLOT,
     ObstacleKind.SHARED_NODE: MachineReason.INVALID_SLOT,
@@ -93,7 +68,7 @@ _OBSTACLE_REASONS: Final = {
 }
 """The condition reason for each obstacle to claiming a slot. All other obstacles are reported as SlotBusy."""
 _IGNORED_WHILE_ON: Final = frozenset({ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
-"""Obstacles that a schedule ignores while the machine is on, because the machine is handed over to its claim."""
+"""Obstacles that a schedule ignores while the machine is on, because the machine then needs no boot."""
 
 
 class SlotBackend:
@@ -109,40 +84,25 @@ class SlotBackend:
         validate_slot: Callable[[SlotSnapshot], Condition | None],
     ) -> None:
         self._deps = deps
-        self._factory = ClaimFactory(deps.client, deps.clock, deps.settings, deps.cached.groups.get)
         self._validate_slot = validate_slot
 
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
         """Return the state of the slot and its owning claim, from the caches."""
+        del now
         snapshot = self._read_slot(scheduled_machine)
         if snapshot is None:
             return ObservedMachine(conditions=(_slot_not_found(scheduled_machine),))
-        return _observe(scheduled_machine, snapshot, self._deps.operator, now)
+        return _observe(scheduled_machine, snapshot, self._deps.operator)
 
     def create(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Create a claim for the slot. An unavailable slot is not an error, because that is usually temporary."""
-        del observed
-        read_at = self._deps.clock.monotonic()  # The factory reads the slot again if this read gets too old.
+        """Report why the slot has no claim yet. An unavailable slot is not an error, because that is often brief."""
+        del observed, now
         snapshot = self._read_slot(scheduled_machine)
-        if snapshot is None:
-            return BackendResult(done=False)
-        blocked = self._check_claimable(scheduled_machine, snapshot)
-        if blocked is not None:
-            return blocked
-        request = schedule_request(scheduled_machine, snapshot)
-        try:
-            claim = self._factory.create(snapshot.slot, request, read_at=read_at)
-        except SlotUnavailableError as error:
-            return _waiting(MachineReason.SLOT_BUSY, str(error), now + _REQUEUE_DELAY)
-        return BackendResult(refs=_status_refs(snapshot, claim), conditions=(_claim_condition(snapshot, claim),))
+        return (snapshot and self._check_claimable(scheduled_machine, snapshot)) or BackendResult(done=False)
 
     def maintain(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Unless the mode is OnDemand, stop the autoscaler from removing the node.
-
-        If a user has returned the machine after a reclaim, also reset the count of automatic returns.
-        """
+        """Reset the count of automatic returns if a user has returned the machine after a reclaim."""
         del observed, now
-        self._sync_scale_down_annotation(scheduled_machine)
         return BackendResult(reclaim=with_return_count_reset(scheduled_machine))
 
     def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
@@ -194,45 +154,18 @@ class SlotBackend:
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
-        """Delete the slot's claims. The slot controller then drains the node and decides whether to power it off.
-
-        If the slot follows another schedule, do nothing, even for the kill switch.
-        """
-        del observed, now
-        snapshot = self._read_slot(scheduled_machine)
-        if snapshot is None or _slot_conflict(scheduled_machine, snapshot.schedules):
-            return BackendResult()
-        # A deletion cannot be taken back, so there is no reason to keep the ScheduledMachine until the freeze ends.
-        if removal.cause is not RemovalCause.DELETION and any(map(snapshot.must_postpone_release, snapshot.claims)):
-            return BackendResult(done=False, requeue_at=snapshot.freeze.until if snapshot.freeze else None)
-        for claim in snapshot.claims:
-            if _should_delete(claim, scheduled_machine, removal.cause):
-                self._factory.release(claim, _release_reason(removal.cause), drain_timeout=removal.drain_timeout)
+        """Do nothing. The slot controller releases the claim once no request counts."""
+        del scheduled_machine, observed, removal, now
         return BackendResult()
 
     def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Remove the scale-down protection that the schedule added to the node."""
-        del observed, now
-        snapshot = self._read_slot(scheduled_machine)
-        if snapshot is not None and not _slot_conflict(scheduled_machine, snapshot.schedules):
-            self._sync_scale_down_annotation(scheduled_machine)
+        """Do nothing. The schedule has changed no other object."""
+        del scheduled_machine, observed, now
         return BackendResult()
 
     def _read_slot(self, scheduled_machine: ScheduledMachine) -> SlotSnapshot | None:
         assert scheduled_machine.spec.slot_ref is not None
         return self._deps.snapshots.read(scheduled_machine.namespace, scheduled_machine.spec.slot_ref.name)
-
-    def _sync_scale_down_annotation(self, scheduled_machine: ScheduledMachine) -> None:
-        """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again."""
-        snapshot = self._read_slot(scheduled_machine)
-        if snapshot is None or snapshot.node is None:
-            return
-        if snapshot.owning_claim is None or snapshot.owning_claim.phase is not ClaimPhase.READY:
-            return
-        scheduled = self._deps.operator.schedules.requires_machine(snapshot.schedules, snapshot.now)
-        protect = should_disable_scale_down(snapshot.owning_claim, snapshot.group, scheduled=scheduled)
-        with suppress(ConflictError, NotFoundError):
-            self._deps.node_writer.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
 
     def _check_claimable(self, scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot) -> BackendResult | None:
         """Return a result that explains why the slot cannot be claimed now, or None if it can."""
@@ -242,50 +175,38 @@ class SlotBackend:
         invalid = self._validate_slot(snapshot)
         if invalid is not None:
             return _waiting(MachineReason.INVALID_SLOT, f"slot {snapshot.slot.name} is invalid: {invalid.message}")
-        return _find_claim_blocker(IntentInput(snapshot, self._deps.settings, self._deps.operator))
+        return _find_claim_blocker(RequestInput(snapshot, self._deps.settings, self._deps.operator))
 
 
-def schedule_intent(states: ScheduleStateCache, inputs: IntentInput) -> Intent:
-    """Return what the decision table and `SlotBackend` do with the slot's claims."""
-    snapshot, claim, now = inputs.snapshot, inputs.snapshot.owning_claim, inputs.snapshot.now
-    request = SlotSchedules(states).due_request(snapshot)
-    for schedule in snapshot.schedules:
-        if _slot_conflict(schedule, snapshot.schedules):
-            continue
-        observed = _observe(schedule, snapshot, inputs.operator, now)
-        decided = build_schedule_snapshot(schedule, states.get(schedule, now), observed, now)
-        if decided.rule.action is ScheduleAction.CREATE and request is not None:
-            return Intent(successor=request) if _find_claim_blocker(inputs) else Intent(request=request)
-        removal = decided.removal
-        if decided.rule.action in _REMOVALS and claim is not None and _should_delete(claim, schedule, removal.cause):
-            release = Release(_release_reason(removal.cause), is_delayed=decided.in_grace_period)
-            return Intent(successor=request, release=release)
-    return Intent(successor=request)
+def window_requests(states: ScheduleStateCache, inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Request the machine during a window of its schedule, and keep it on during the grace period afterwards."""
+    snapshot, claim, now = inputs.snapshot, inputs.snapshot.live_claim, inputs.snapshot.now
+    if (schedule := effective_schedule(snapshot.schedules)) is None:
+        return
+    state, answer = states.get(schedule, now), schedule.status.spot_schedule
+    decided = build_schedule_snapshot(schedule, state, _observe(schedule, snapshot, inputs.operator), now, answer)
+    is_unknown = decided.rule.action is ScheduleAction.REPORT_INVALID or state.awaits_first_answer
+    if decided.in_grace_period:
+        yield MachineRequest(SCHEDULE, "grace period", decided.timestamps.grace_ends_at, wakes=False, is_polled=True)
+    elif (
+        state.enabled
+        and (is_unknown or decided.must_wait_for_answer or state.blocking_error)
+        and not (claim and state.is_open)
+    ):
+        if claim is not None and SCHEDULE in current_sources(claim) and is_started(claim):
+            yield MachineRequest(SCHEDULE, end="until the schedule can be evaluated")
+    elif state.is_open and schedule.spec.mode is not Mode.ON_DEMAND:
+        yield MachineRequest(SCHEDULE, until=state.change.at if state.change else None)
 
 
-def orphaned_claim_intent(inputs: IntentInput) -> Intent:
-    """Release a claim whose ScheduledMachine is gone, for example because it was abandoned or had no finalizer yet."""
-    claim, freeze = inputs.snapshot.owning_claim, inputs.snapshot.freeze
-    if claim is None or not has_lost_schedule(claim, inputs.snapshot.schedules):
-        return Intent()
-    # A restore from a backup, for which the pool is frozen, may create the claim before its schedule.
-    release = Release(Reason.SCHEDULE_ENDED, is_delayed=freeze is not None)
-    return Intent(release=release, recheck_at=freeze.until if freeze else None)
-
-
-def _observe(
-    scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operator: SourceState, now: datetime
-) -> ObservedMachine:
+def _observe(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operator: SourceState) -> ObservedMachine:
     conflict = _slot_conflict(scheduled_machine, snapshot.schedules)
     owning_claim = snapshot.owning_claim
-    if owning_claim is not None and owning_claim.active and ignores_schedule(owning_claim):
-        owning_claim = None  # The schedule does not manage this claim, so it observes no machine.
     if conflict is not None or owning_claim is None:
         return ObservedMachine(
             in_intended_state=snapshot.keep_off is not None or snapshot.power_cut is not None,
             reclaimed=snapshot.is_reclaimed,
             returning=snapshot.is_returning,
-            released_at=None if conflict else released_at(scheduled_machine, snapshot, now),
             conditions=(
                 conflict or _machine_ready(False, MachineReason.NO_MACHINE, "the machine has no active claim"),
             ),
@@ -305,8 +226,7 @@ def _observe(
         in_intended_state=requested and is_in_intended_state(snapshot),
         reclaimed=snapshot.is_reclaimed,
         returning=snapshot.is_returning,
-        requested_at=owning_claim.spec.requested_at if was_created_for(owning_claim, scheduled_machine) else None,
-        released_at=released_at(scheduled_machine, snapshot, now),
+        requested_at=owning_claim.spec.requested_at if source_of(owning_claim) is SCHEDULE else None,
         refs=_status_refs(snapshot, owning_claim) if requested else MachineRefs(),
         conditions=(_claim_condition(snapshot, owning_claim),),
     )
@@ -327,7 +247,7 @@ def _slot_conflict(scheduled_machine: ScheduledMachine, schedules: Iterable[Sche
     return _machine_ready(False, MachineReason.SLOT_TAKEN, text)
 
 
-def _find_claim_blocker(inputs: IntentInput) -> BackendResult | None:
+def _find_claim_blocker(inputs: RequestInput) -> BackendResult | None:
     """Return a result that explains why a schedule cannot claim this valid slot now, or None if it can."""
     snapshot = inputs.snapshot
     state = AvailabilityInput(
@@ -363,21 +283,6 @@ def _plan_return(
     # Without a claim, the returned machine would be powered off while its owner uses it.
     gets_claim = window_requests_machine and snapshot.keep_off is None and may_window_end_reclaim(snapshot)
     return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=gets_claim)
-
-
-def _release_reason(cause: RemovalCause) -> Reason:
-    return Reason.KILL_SWITCH if cause is RemovalCause.KILL_SWITCH else Reason.SCHEDULE_ENDED
-
-
-def _should_delete(claim: NodeClaim, scheduled_machine: ScheduledMachine, cause: RemovalCause) -> bool:
-    """Return whether a removal with this cause should delete the claim."""
-    match cause:
-        case RemovalCause.KILL_SWITCH:
-            return claim.active
-        case RemovalCause.DELETION:
-            return claim.wants_machine and was_created_for(claim, scheduled_machine)
-        case RemovalCause.WINDOW:
-            return claim.wants_machine and not outlasts_window(claim, scheduled_machine)
 
 
 def _status_refs(snapshot: SlotSnapshot, claim: NodeClaim) -> MachineRefs:

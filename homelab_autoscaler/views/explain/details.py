@@ -16,11 +16,11 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.activity import CHECKING
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
-from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.standalone import why_left_on
 from homelab_autoscaler.phase import matching_rule, next_event
 from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.views.models import Line
 from homelab_autoscaler.views.slot_summary import with_reported_heartbeat
 

@@ -8,14 +8,12 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND
-from homelab_autoscaler.controllers.intents import intent_table
 from homelab_autoscaler.demand.idle import stored_need
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
-from homelab_autoscaler.lifecycle.handover import find_successor_request
-from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.requests import RequestInput
 from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -44,7 +42,7 @@ def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: dateti
     if blocked is None or blocked.reason in {activity.CHECKING.reason, LEFT_ON}:
         outcome = describe_power_off(snapshot.slot, force=blocked is None, by_user=False)
         return f"The claim expires, and the machine is {outcome}."
-    if request := find_successor_request(IntentInput(expired, settings, state)):
+    if request := find_successor_request(RequestInput(expired, settings, state)):
         if request.source is WAKE_ON_DEMAND:
             return f"The claim expires. The machine stays on for as long as a pod needs it. {stored_need(claim)}"
         return f"The claim expires. The machine stays on, because {request.source.description} requests it then."

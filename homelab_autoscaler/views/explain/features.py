@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.demand.usage import STAYS_ON_FOR_POD
 from homelab_autoscaler.lifecycle import activity
-from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.demand import backoff_ends, idle_report, without_repeated_pod
 from homelab_autoscaler.views.models import Action, Deadline
 from homelab_autoscaler.views.power_off import describe_power_off

@@ -22,8 +22,6 @@ from homelab_api.v2alpha1 import (
     UpsState,
 )
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
-from homelab_autoscaler.claim.deadlines import cordon_extension_end
-from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
 from homelab_autoscaler.claim.sources import (
     ADOPTION,
@@ -31,15 +29,13 @@ from homelab_autoscaler.claim.sources import (
     MANUAL,
     ROLLOUT,
     SCHEDULE,
-    awaits_power_test,
     describe_requester,
     source_of,
 )
-from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.demand.idle import stored_need
-from homelab_autoscaler.demand.idle_claims import is_released_when_idle
 from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
@@ -59,8 +55,6 @@ from homelab_autoscaler.schedule.slot_schedule import has_grace_period
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.slot.standing_request import find_interrupted_claim
 from homelab_autoscaler.ups.state import resume_annotation
 from homelab_autoscaler.views.explain import standalone
 from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
@@ -447,7 +441,7 @@ def _claim_action(
         description = "Power the machine on"
     elif status is DisplayStatus.KEPT_ON and (claim is None or (snapshot.slot.spec.probe and not claim.active)):
         description = "Keep the machine on"
-    elif Takeover(snapshot.slot, snapshot.claims).allows(MANUAL):
+    elif TakeBack(snapshot.slot, snapshot.claims).allows(MANUAL):
         description = "Cancel the shutdown and keep the machine on"
     else:
         description = "Claim the machine again after it has been powered off"

@@ -27,9 +27,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client.request import RequestInfo
     from homelab_autoscaler.web.auth.tokens import ClusterAccess
 
-_ANNOTATIONS_WITHOUT_FORCE: Final = frozenset(
-    {names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM, names.ANNOTATION_END_REASON}
-)
+_ANNOTATIONS_WITHOUT_FORCE: Final = frozenset({names.ANNOTATION_CREATE_ID, names.ANNOTATION_END_REASON})
 _GRANTED: Final = frozenset(
     (verb, permission.group, permission.resource) for permission in WEB_ACCOUNT_PERMISSIONS for verb in permission.verbs
 )

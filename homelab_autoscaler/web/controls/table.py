@@ -7,20 +7,16 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import DisplayStatus, NodeClaim
-from homelab_autoscaler.actions import claims, freezes, keep_offs, reclaims, schedules
+from homelab_autoscaler.actions import claims, freezes, reclaims, schedules
 from homelab_autoscaler.actions.access import Action
-from homelab_autoscaler.actions.errors import ClosedWindowError, InvalidInputError
-from homelab_autoscaler.actions.needs import Need, find_need
+from homelab_autoscaler.actions.errors import InvalidInputError
 from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_to_evict
-from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, describe_requester, source_of
-from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
-from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
 from homelab_autoscaler.web.controls.bodies import (
     ActionBody,
@@ -137,7 +133,7 @@ def _describe_shutdown(slot: Node | None, *, by_user: bool = True) -> str:
 
 def _claim_obstacle(machine: MachineTarget) -> str:
     objects, slot = machine.objects, machine.obj
-    holder = Takeover(slot, objects.claims).claim_blocking_users
+    holder = TakeBack(slot, objects.claims).claim_blocking_users
     cut = find_power_cut(objects.group)
     obstacles = (
         (not objects.has_read(NodeClaim), "has claims that cannot be read. Ask for permission to list NodeClaims"),

@@ -16,7 +16,7 @@ from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
 from homelab_autoscaler.schedule.window import is_window_open
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
+from homelab_autoscaler.slot.requests import Off, find_keep_off
 from homelab_autoscaler.views.machine import MachineObjects, find_machine
 from homelab_autoscaler.web.visibility import not_found
 
@@ -136,7 +136,7 @@ class MachineTarget:
         return min(requesting, key=lambda claim: (source_of(claim).yields_to_users, claim.name), default=None)
 
     @property
-    def keep_off(self) -> KeepOff | None:
+    def keep_off(self) -> Off | None:
         """The keep-off that is in effect, or None."""
         return find_keep_off(self.obj, self.at)
 

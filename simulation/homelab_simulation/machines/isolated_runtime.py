@@ -33,7 +33,11 @@ if TYPE_CHECKING:
 
 _WORK_SECONDS: Final = 120.0
 """How long a Job's container runs at real speed, unless its command is `sleep SECONDS`."""
-_ACTIONS: Final = {names.JOB_TYPE_STARTUP: PowerAction.ON, names.JOB_TYPE_SHUTDOWN: PowerAction.OFF}
+_ACTIONS: Final = {
+    names.JOB_TYPE_STARTUP: PowerAction.ON,
+    names.JOB_TYPE_WAKE: PowerAction.ON,
+    names.JOB_TYPE_SHUTDOWN: PowerAction.OFF,
+}
 _SIGTERM_EXIT_CODE: Final = 143
 
 

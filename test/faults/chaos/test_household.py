@@ -57,7 +57,7 @@ def household():
     ("deploy", "rules"), [(Household.deploy, {"rule 2"}), (Household.deploy_with_pdb, {"rule 1", "rule 3"})]
 )
 def test_judge_detects_an_operator_that_never_takes_a_machine_back(household, monkeypatch, deploy, rules):
-    monkeypatch.setattr(takeover.Takeover, "taker", lambda *_: takeover.Taker.NONE)
+    monkeypatch.setattr(take_back.TakeBack, "taker", lambda *_: take_back.Taker.NONE)
     (computer,), (judge,) = household.machines, household.judges.values()
     for action in (deploy, Household.unclaim):
         assert household.act(action, computer)

@@ -8,7 +8,7 @@ from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Reason
-from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.create import NewClaim
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.controllers import intents, setup
 from homelab_autoscaler.lifecycle.intent import Intent, IntentRow, Release
@@ -26,9 +26,9 @@ def backup_intent(inputs):
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     text = snapshot.slot.metadata.annotations.get(BACKUP_UNTIL)
     if text and snapshot.now < (until := datetime.fromisoformat(text)):
-        return Intent(request=ClaimRequest(BACKUP), recheck_at=until)
+        return Intent(request=NewClaim(BACKUP), recheck_at=until)
     if KEEP_RUNNING in snapshot.slot.metadata.annotations:
-        return Intent(successor=ClaimRequest(BACKUP))
+        return Intent(successor=NewClaim(BACKUP))
     if claim is not None and source_of(claim) is BACKUP:
         return Intent(release=Release(Reason.EXPIRED))
     return Intent()

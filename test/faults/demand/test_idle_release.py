@@ -216,7 +216,7 @@ def test_pod_that_arrives_just_before_the_drain_keeps_the_machine(cluster, monke
     assert hook.triggered
     assert (list(workloads(cluster)), cluster.commands()) == (["task"], ["on"])
     (successor,) = (entry for entry in cluster.claims() if entry.wants_machine)
-    assert (successor.predecessor_uid, successor.spec.requested_by) == (claim.uid, "pod lab/task")
+    assert (successor.replaced_uid, successor.spec.requested_by) == (claim.uid, "pod lab/task")
     assert not cluster.node().spec.unschedulable
 
 

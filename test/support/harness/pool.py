@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, ClassVar
 
 from pydantic import Field
 
+from harness.claims import create_claim, default_end_reason
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo, format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
-from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.runtime import Client, ConflictError, MergePatch, NotFoundError, SystemClock, load_config
 
 if TYPE_CHECKING:
@@ -98,8 +98,7 @@ class PoolClient:
     def create_claim(self, slot: str, call: Call = Call.INCREASE_SIZE, expires_at: datetime | None = None) -> NodeClaim:
         factory = ClaimFactory(self.client, self.clock, self.settings)
         slot_object = self.client.get(Node, slot, self.namespace)
-        request = ClaimRequest(SOURCES[call], expires_at=expires_at)
-        return factory.create(slot_object, request, read_at=self.clock.monotonic())
+        return create_claim(self.client, factory, slot_object, call, expires_at=expires_at)
 
     def create_manual_claim(self, slot: str, name: str, **metadata) -> NodeClaim:
         """Create a claim as a user would: with a chosen name and no labels or owner."""
@@ -113,8 +112,9 @@ class PoolClient:
         with contextlib.suppress(NotFoundError):
             self.client.delete(Node, name, self.namespace)
 
-    def delete_claim(self, claim: NodeClaim, reason: str = "NodeDeleted") -> None:
-        """Record the end reason on a claim and delete it."""
+    def delete_claim(self, claim: NodeClaim, reason: str = "") -> None:
+        """Record the end reason on a claim and delete it. By default, its creator does that."""
+        reason = reason or default_end_reason(claim)
         with contextlib.suppress(NotFoundError):
             annotations = {names.ANNOTATION_END_REASON: reason}
             patch = MergePatch({"metadata": {"annotations": annotations}})

@@ -13,14 +13,14 @@ from urllib.parse import parse_qs, urlsplit
 
 import orjson
 import yaml
+from harness.claims import create_claim, default_end_reason
 from harness.cluster import CRDS
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
-from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.provider.errors import CallError
@@ -501,11 +501,11 @@ class VirtualCluster:
         self.run((now.replace(hour=int(hour), minute=int(minute), second=0, microsecond=0) - now).total_seconds())
 
     def create_claim(self, slot: str = "m", call: Call = Call.INCREASE_SIZE, **request: Any) -> NodeClaim:
-        """Create a claim as the provider, a schedule or the CLI does."""
+        """Create a claim as the provider does, or for the call Manual, as a user does with kubectl."""
         clock = self.operator.clock if self.operator else self.clock
         factory = ClaimFactory(self.client, clock, self.settings)
         slot_object = self.client.get(Node, slot, NAMESPACE)
-        return factory.create(slot_object, ClaimRequest(SOURCES[call], **request), read_at=clock.monotonic())
+        return create_claim(self.client, factory, slot_object, call, **request)
 
     def create_manual_claim(
         self, name: str, slot: str = "m", *, call: str = "Manual", group: str = "pool", **spec: Any
@@ -517,8 +517,9 @@ class VirtualCluster:
         }
         return self.client.create_json(NodeClaim, body, NAMESPACE)
 
-    def delete_claim(self, claim: NodeClaim, reason: str = "NodeDeleted") -> None:
-        """Record the end reason on a claim and delete it."""
+    def delete_claim(self, claim: NodeClaim, reason: str = "") -> None:
+        """Record the end reason on a claim and delete it. By default, its creator does that."""
+        reason = reason or default_end_reason(claim)
         patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_END_REASON: reason}}})
         self.client.patch(NodeClaim, claim.name, NAMESPACE, patch)
         self.client.delete(NodeClaim, claim.name, NAMESPACE)

@@ -5,7 +5,7 @@ from memory_store import Fault
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, Reason
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotGoneError, SlotTakenError
+from homelab_autoscaler.claim.create import ClaimFactory, NewClaim, SlotGoneError, SlotTakenError
 from homelab_autoscaler.claim.names import claim_name
 from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL
 from homelab_autoscaler.runtime.errors import (
@@ -17,7 +17,7 @@ from homelab_autoscaler.runtime.errors import (
     UnavailableError,
 )
 
-MANUAL_REQUEST = ClaimRequest(MANUAL)
+MANUAL_REQUEST = NewClaim(MANUAL)
 LOST_REPLIES = [
     TransportError("reset"),
     InternalServerError("boom", status=500),
@@ -44,7 +44,7 @@ def add_claim(store, build_claim, slot, **options):
 
 
 def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, settings, slot):
-    claim = factory.create(slot, ClaimRequest(AUTOSCALER, timedelta(minutes=20)), read_at=clock.monotonic())
+    claim = factory.create(slot, NewClaim(AUTOSCALER, timedelta(minutes=20)), read_at=clock.monotonic())
     assert claim.name == claim_name("w1", slot.uid, "")
     assert claim.metadata.labels == {names.LABEL_GROUP: "lab", "group": "lab", names.LABEL_NODE: "w1"}
     assert [(owner.kind, owner.uid) for owner in claim.metadata.owner_references] == [("Node", slot.uid)]
@@ -57,7 +57,7 @@ def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, 
 
 
 def test_deadline_is_at_least_boot_budget(factory, clock, settings, slot):
-    claim = factory.create(slot, ClaimRequest(MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
+    claim = factory.create(slot, NewClaim(MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget)
 
 

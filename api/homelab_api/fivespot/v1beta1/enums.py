@@ -84,8 +84,6 @@ class MachineReason(StrEnum):
     SCHEDULE_DISABLED = "ScheduleDisabled"
     RECLAIM_DISABLED_SCHEDULE = "EmergencyReclaimDisabledSchedule"
     """The schedule was disabled because the owner reclaimed the machine."""
-    CLAIM_RELEASED = "ClaimReleased"
-    """A user or the autoscaler ended the claim, so the schedule skips the rest of the window."""
     WAITING_FOR_CLAIMS = "WaitingForClaims"
     """An `OnDemand` window is open, and nothing has claimed the machine."""
     RETURN_BACKOFF = "ReturnBackoff"

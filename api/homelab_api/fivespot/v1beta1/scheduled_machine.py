@@ -44,8 +44,6 @@ ANNOTATION_MACHINE_UID: Final = f"{GROUP}/scheduled-machine-uid"
 """On objects created for a ScheduledMachine: its UID. An object with another UID is never treated as its own."""
 ANNOTATION_OVERRIDE: Final = f"{GROUP}/override"
 """`<until>/<on|off>`: forces the schedule window open or closed until the given time."""
-ANNOTATION_OUTSIDE_WINDOW: Final = f"{GROUP}/outside-window"
-"""`true` on a manual claim: requests the machine even though no schedule window is open."""
 ANNOTATION_RECLAIM_DISABLED: Final = f"{GROUP}/reclaim-disabled"
 """On a ScheduledMachine: the reclaim that disabled it. If `enabled` is true as well, it was enabled again since."""
 ANNOTATION_RECLAIM_DISABLED_FIELD: Final = f"{GROUP}/reclaim-disabled-field"
@@ -425,8 +423,6 @@ class ScheduledMachineStatus(KubeModel):
     """When the schedule last requested the machine."""
     shutdown_started_at: Time | None = None
     """When the current grace period started."""
-    skip_until: Time | None = None
-    """The machine is not claimed again before this time, because its claim was deleted manually."""
     node_ref: ObjectRef | None = None
     """The machine's node."""
     workload_cluster: WorkloadClusterRef | None = None

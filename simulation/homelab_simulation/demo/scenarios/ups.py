@@ -12,7 +12,7 @@ from rich.text import Text
 
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, SlotPhase, UpsState
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
+from homelab_autoscaler.claim.create import ClaimFactory, NewClaim
 from homelab_autoscaler.claim.sources import MANUAL
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.scenarios.base import TIMEOUT_MARGIN, Scenario, ScenarioOptions
@@ -106,7 +106,7 @@ class UpsScenario(Scenario):
         self._screen.step(f"$ homelab-autoscaler claim {' '.join(_CLAIMED.values())}")
         factory = ClaimFactory(client, self._clock, self._settings)
         for machine in _CLAIMED.values():
-            factory.create(client.get(Node, machine, pool.NAMESPACE), ClaimRequest(MANUAL), read_at=None)
+            factory.create(client.get(Node, machine, pool.NAMESPACE), NewClaim(MANUAL), read_at=None)
         for name in _POOL_SIZES:
             self._wait_until_ready(client, name)
 

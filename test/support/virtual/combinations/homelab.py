@@ -18,7 +18,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeReclaim, Reason
 from homelab_autoscaler.actions import reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.lookup import find_closed_schedule
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.create import ClaimFactory, NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
@@ -136,7 +136,7 @@ class Homelab:
         closed = find_closed_schedule(cluster.client, slot, cluster.time.now())
         if closed is not None and closed.kill_switch:
             return ""
-        request = ClaimRequest(
+        request = NewClaim(
             MANUAL,
             expires_at=duration and (cluster.time.now() + duration).replace(microsecond=0),
             annotations={ANNOTATION_OUTSIDE_WINDOW: "true"} if closed else None,

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.claim.takeover import Takeover
+from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.shed_claim import ShedClaim
@@ -49,7 +49,7 @@ class OptInHomelab(Homelab):
 
     def claim_woken_machine(self, machine: Machine) -> str:
         claim = self.active_claim(machine)
-        if claim is None or Takeover(self.cluster.slot(claim.slot_name), [claim]).claim_blocking_users:
+        if claim is None or TakeBack(self.cluster.slot(claim.slot_name), [claim]).claim_blocking_users:
             return ""
         return self._claim(machine, self._rng.choice((None, timedelta(seconds=90))), predecessor=claim)
 

@@ -9,50 +9,40 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import ClaimPhase, Reason
-from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.sources import ROLLOUT, source_of
+from homelab_autoscaler.claim.sources import ROLLOUT
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
-from homelab_autoscaler.lifecycle.intent import Intent, expiry_intent
+from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
+from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from datetime import datetime
 
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node, NodeClaim
-    from homelab_autoscaler.lifecycle.intent import IntentInput
     from homelab_autoscaler.slot.rollout_record import ActiveRollout
 
 ROLLOUT_TIMEOUT: Final = timedelta(minutes=15)
 """How long one rollout keeps a running machine on at most."""
-_FINAL_REASONS: Final = STARTUP_FAILURES | {Reason.DELETED_BY_HAND, Reason.UNCLAIMED, Reason.MACHINE_GONE}
+_FINAL_REASONS: Final = STARTUP_FAILURES | {Reason.DELETED_BY_HAND, Reason.MACHINE_GONE}
 """If a claim ends for one of these reasons, its rollouts end too."""
 
 
-def rollout_intent(inputs: IntentInput) -> Intent:
-    """Request the machine for its active rollouts, or release it."""
-    snapshot, now = inputs.snapshot, inputs.snapshot.now
-    slot, group, claim = snapshot.slot, snapshot.group, snapshot.owning_claim
+def rollout_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Request the machine for each of its active rollouts."""
+    snapshot, slot, group = inputs.snapshot, inputs.snapshot.slot, inputs.snapshot.group
     record = RolloutRecord.read(slot)
-    if record and group and group.wakes_for_rollouts and slot.keeps_node(group):
-        for entry in record.active.values():
-            end = ends_at(entry, slot, snapshot.claims, snapshot.node)
-            if end is None or now < end:
-                request = ClaimRequest(ROLLOUT, group.spec.max_node_provision_time, requested_by=entry.subject)
-                # No event reports the end of a timed blocker, such as a keep-off.
-                return Intent(
-                    request=request, recheck_at=end or now + timedelta(seconds=inputs.settings.retry_interval)
-                )
-    if claim is None or source_of(claim) is not ROLLOUT:
-        return Intent()
-    # Like an expiry, the release waits for an upgrade tool that has cordoned the node in the meantime.
-    spec = claim.spec.model_copy(update={"expires_at": min(claim.status.ready_at or now, now)})
-    return expiry_intent(snapshot, claim.model_copy(update={"spec": spec}))
+    if not (record and group and group.wakes_for_rollouts and slot.keeps_node(group)) or reported_host_problem(slot):
+        return
+    for entry in record.active.values():
+        end = ends_at(entry, slot, snapshot.claims, snapshot.node)
+        if end is None or snapshot.now < end:
+            yield MachineRequest(ROLLOUT, entry.subject, end)
 
 
 def is_cancelled(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim]) -> bool:
-    """Return whether the machine has failed, or a user has released it, since the rollout began."""
+    """Return whether the machine has failed, or a user has deleted its claim, since the rollout began."""
     last = slot.status.last_claim
     if last and last.finished_at and last.finished_at > entry.since and last.reason in _FINAL_REASONS:
         return True
@@ -62,7 +52,7 @@ def is_cancelled(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim]) 
 def ends_at(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim], node: CoreNode | None) -> datetime | None:
     """Return the rollout's deadline, or None while the machine is not ready.
 
-    After a failed boot, a release by a user or an earlier timeout, the deadline is in the past.
+    After a failed boot, a deletion by a user or an earlier timeout, the deadline is in the past.
     """
     last, limit = slot.status.last_claim, entry.since + ROLLOUT_TIMEOUT
     expired_at = last.finished_at if last and last.reason is Reason.EXPIRED and last.reached_ready else None
@@ -73,5 +63,5 @@ def ends_at(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim], node:
     if ready_at is None:
         return None
     ready = node.condition("Ready") if node else None
-    on_since = min(ready_at, (ready and ready.last_transition_time) or ready_at)  # A handover does not restart this.
+    on_since = min(ready_at, (ready and ready.last_transition_time) or ready_at)  # A take-back does not restart this.
     return max(limit, on_since + ROLLOUT_TIMEOUT)

@@ -1,0 +1,71 @@
+"""Brings a slot's stored requests up to date with its claims. See docs/design/claims.md.
+
+The operator and the commands both apply `current_requests` before they read or change the record. What a user does
+with `kubectl` therefore takes effect in the right order, even while the operator is down.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_autoscaler.claim.sources import ADOPTION, AUTOSCALER, MANUAL, source_of
+from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
+from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.slot.requests import On, StoredRequests
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Node, NodeClaim
+
+SCALE_DOWN_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
+
+
+def current_requests(
+    slot: Node, claims: Sequence[NodeClaim], now: datetime, changed: StoredRequests | None = None
+) -> StoredRequests:
+    """Return the slot's record with the claims that users have created or deleted, and without expired entries.
+
+    `changed` is used instead of the slot's record. It must be derived from an earlier result.
+    """
+    record = changed or StoredRequests.read(slot)
+    recorded = next((claim for claim in claims if _claim_key(slot, claim) == record.claim), None)
+    # A slot that was restored from a backup has another UID, and its claim is missing for another reason.
+    if is_deleted_by_user(recorded) if recorded else record.claim.startswith(slot.uid):
+        record = StoredRequests(off=record.off)
+    elif recorded and recorded.deleting and end_reason(recorded) in SCALE_DOWN_REASONS:
+        record = replace(record, adopted=False)
+
+    live = find_owning_claim(claim for claim in claims if claim.wants_machine)
+    is_applied = live is not None and live.is_applied and source_of(live) in {MANUAL, ADOPTION}
+    if live and is_applied and (live is not recorded or (record.on and record.on.applied)):
+        on = On(live.spec.expires_at, live.spec.requested_by or "", applied=True)
+        record = replace(record, on=on) if source_of(live) is MANUAL else replace(record, adopted=True)
+    record = _without_ended(record, now)
+
+    # The provider cancels its own pending claims by deleting them, which would look like a user's deletion.
+    if live and (live.committed or source_of(live) is not AUTOSCALER):
+        recorded = live
+    elif recorded and (recorded.deleting or recorded.phase is not ClaimPhase.FAILED):
+        recorded = None
+    is_needed = record.has_requests or is_applied  # Otherwise an applied claim would set *on* again after `unclaim`.
+    return replace(record, claim=_claim_key(slot, recorded) if recorded and is_needed else "")
+
+
+def is_recorded(slot: Node, claim: NodeClaim) -> bool:
+    """Return whether the record names the claim. If such a claim disappears, the stored requests end."""
+    return StoredRequests.read(slot).claim == _claim_key(slot, claim)
+
+
+def _without_ended(record: StoredRequests, now: datetime) -> StoredRequests:
+    off = None if record.off is None or record.off.is_over(now) else record.off
+    on = None if record.on is None or record.on.is_over(now) or off else record.on
+    scripts = {key: script for key, script in record.scripts.items() if not script.is_over(now)}
+    return replace(record, on=on, off=off, scripts=scripts, retry_after=record.retry_after if on or scripts else "")
+
+
+def _claim_key(slot: Node, claim: NodeClaim) -> str:
+    return f"{slot.uid}/{claim.uid}"

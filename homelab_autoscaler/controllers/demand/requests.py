@@ -1,0 +1,96 @@
+"""What pods need from one slot now. This decides between claims, and before a claim is released."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, is_in_target, source_of
+from homelab_autoscaler.controllers.demand.mounts import WatchedMounts
+from homelab_autoscaler.demand.plan import WakePlanner, min_size_request
+from homelab_autoscaler.demand.usage import Usage
+from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
+from homelab_autoscaler.runtime import IncompleteListError
+from homelab_autoscaler.slot.power_on_record import PowerOnState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_autoscaler.controllers.demand.workloads import Workloads
+    from homelab_autoscaler.demand.trigger import Trigger
+
+_UNKNOWN_PODS: Final = "the pods on its node"
+_NODE_STARTUP_WAIT: Final = timedelta(minutes=5)
+"""A node that has just come up is NotReady or tainted at first. Pending pods keep it on for this long."""
+
+
+class PodRequests:
+    """Finds the requests of pods from the pods themselves, which only the running operator can do.
+
+    Attributes:
+        workloads: The cached pods and volumes.
+        mounts: The mounts of standalone machines.
+    """
+
+    def __init__(self, workloads: Workloads, trigger: Trigger) -> None:
+        self.workloads, self.mounts = workloads, WatchedMounts(workloads)
+        self._trigger = trigger
+
+    def __call__(self, inputs: RequestInput) -> Iterator[MachineRequest]:
+        """Keep a machine that is on, or has a claim, for the pods that need it and for the pool's `minSize`."""
+        snapshot, group, claim = inputs.snapshot, inputs.snapshot.group, inputs.snapshot.owning_claim
+        was_woken = claim is not None and claim.active and source_of(claim) in {WAKE_ON_DEMAND, ROLLOUT}
+        if group is None or not (group.spec.wake_on_demand or was_woken) or not _may_keep_on(inputs):
+            return
+        if snapshot.node and snapshot.is_usable and not group.uses_cluster_autoscaler:
+            pool = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
+            if claim and claim.active and len(pool - {snapshot.slot.name}) < group.spec.min_size:
+                yield replace(min_size_request(group), is_polled=True)
+                return
+        if requester := (snapshot.node and self._find_requester(inputs)) or self._find_waiting_pod(inputs):
+            yield MachineRequest(WAKE_ON_DEMAND, requester, wakes=snapshot.live_claim is not None, is_polled=True)
+
+    def _find_waiting_pod(self, inputs: RequestInput) -> str:
+        """Return the first pod that names or mounts the machine, or that is pending and waits for it, or ""."""
+        snapshot, slot, claim = inputs.snapshot, inputs.snapshot.slot, inputs.snapshot.live_claim
+        # A drain asks in each of its steps, which is too often to list all pods.
+        is_uncached = inputs.operator.uncached and snapshot.node is None
+        view = self.workloads.uncached_view() if is_uncached else self.workloads.view()
+        if view is None or snapshot.group is None or snapshot.group.spec.wake_on_demand is None:
+            return ""
+        planner = WakePlanner(view, self._trigger, inputs.settings, snapshot.now)
+        if blocking := planner.needs.blocking_pods(slot):
+            is_awaited = snapshot.is_running or any(not need.why_no_wake for need in planner.needs.of_slot(slot))
+            return blocking[0].pod.requester if is_awaited else ""
+        plan = planner.plan(running_slot=None if claim else slot)
+        pods = [pod for pod, awaited in plan.waiting if claim and awaited.uid == claim.uid]
+        pods += [pod for wake in plan.wakes if wake.slot.uid == slot.uid for pod in wake.pods]
+        return pods[0].requester if pods else ""
+
+    def _find_requester(self, inputs: RequestInput) -> str:
+        """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
+        snapshot, uncached, view = inputs.snapshot, inputs.operator.uncached, self.workloads.view()
+        if view is None:
+            # Just after a restart, only the uncached checks object. The drain waits for the cache, and is not aborted.
+            is_syncing = not uncached and self.workloads.find_failure() is None
+            return "" if is_syncing or inputs.operator.is_node_empty(snapshot.node_name) else _UNKNOWN_PODS
+        try:
+            view = self.workloads.with_current_pods(view, snapshot.node_name) if uncached else view
+        except IncompleteListError:
+            return _UNKNOWN_PODS
+        usage = Usage(view, self._trigger, snapshot.now)
+        blocking_pods = usage.find_blocking_pods(snapshot.slot, usage.pods_to_evict(snapshot.slot))
+        return blocking_pods[0].pod.requester if blocking_pods else ""
+
+
+def _may_keep_on(inputs: RequestInput) -> bool:
+    """Return whether pods may request the machine. Without a live claim, it must be able to run them soon."""
+    snapshot, record = inputs.snapshot, power_on.current_record(inputs.snapshot, inputs.settings)
+    if record.state is PowerOnState.BY_OWNER:
+        return False
+    if snapshot.live_claim is not None or snapshot.is_usable:
+        return True
+    is_starting = record.is_manual and record.since and abs(snapshot.now - record.since) < _NODE_STARTUP_WAIT
+    return snapshot.is_running and bool(is_starting)

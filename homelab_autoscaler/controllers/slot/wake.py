@@ -1,0 +1,86 @@
+"""Repeats a harmless startup while a request that wakes counts and the machine is down. See docs/design/claims.md.
+
+The *wake Job* is no operation of the state machine, and changes no deadline. Its fixed name allows only one at a time.
+"""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Node, PowerState
+from homelab_autoscaler.claim.names import job_name
+from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards.table import blocks_repeated_startup
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command
+from homelab_autoscaler.lifecycle.jobs.spec import build_job
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
+from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+
+if TYPE_CHECKING:
+    from homelab_api.core import Job
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+_INTERVAL: Final = timedelta(seconds=40)
+"""From one startup to the next. With the start of the Job's pod, that is less than a minute."""
+
+
+def repeat_startup(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
+    """Create the next wake Job when it is due, or delete one that must no longer run."""
+    slot, claim = cached.slot, cached.live_claim
+    job = deps.cached.jobs.get(_job_name(slot), slot.namespace)
+    if claim is None or not _needs_wake(deps, cached, deps.operator):
+        if job is not None:
+            deps.jobs.delete(job)
+        # No watch event reports that a circuit has room, or that a kubelet's Lease has stopped.
+        may_be_due = claim is not None and cached.power is PowerState.OFF and has_harmless_startup(slot)
+        return StepResult(deps.after_retry_interval(cached.now) if may_be_due else None)
+    if job is not None and not job.finished:
+        return CONTINUE  # Its `activeDeadlineSeconds` ends it.
+    last_at = job.metadata.creation_timestamp if job else claim.status.started_at or claim.metadata.creation_timestamp
+    if last_at and (job or claim.is_starting_up) and abs(cached.now - last_at) < _INTERVAL:
+        return StepResult(last_at + _INTERVAL)
+    with deps.circuit_lock if slot.spec.circuit else nullcontext():
+        snapshot = deps.uncached_snapshots.read(*cached.key)
+        if snapshot is not None and _needs_wake(deps, snapshot, deps.operator.with_uncached_reads()):
+            _replace_job(deps, snapshot, job)
+    return StepResult(deps.after_retry_interval(cached.now))
+
+
+def _needs_wake(deps: ControllerDependencies, snapshot: SlotSnapshot, operator: OperatorState) -> bool:
+    claim, node = snapshot.live_claim, snapshot.node
+    # After a shutdown Job, the Node can show the old boot long after the machine has gone.
+    is_down = snapshot.heartbeat_lost or (snapshot.power is PowerState.OFF and snapshot.take_back.awaits_next_boot)
+    if claim is None or not is_down or not has_harmless_startup(snapshot.slot) or snapshot.unfinished_jobs():
+        return False
+    if node is not None and node.deleting:
+        return False  # A kubelet that boots now would not register again.
+    if conditions.find_config_error(deps.cached, deps.protection, deps.options.pod_policy, snapshot):
+        return False
+    return not blocks_repeated_startup(GuardInput(Operation.START_NODE, snapshot, deps.settings, operator, claim.uid))
+
+
+def _replace_job(deps: ControllerDependencies, snapshot: SlotSnapshot, finished: Job | None) -> None:
+    slot, options, record = snapshot.slot, deps.options.jobs, snapshot.power_on_record
+    if record is None or record.is_off:  # Otherwise the boot would look like a manual power-on.
+        record = power_on.record_for_startup(snapshot, "", deps.settings)
+        patch_slot_records(deps.client, deps.recorder, slot, PowerOnRecord.changes(slot, record))
+    if finished is not None:
+        deps.jobs.delete(finished)
+    command = build_power_command(slot, PowerAction.ON, options.driver_image(), keep_relay_on=True)
+    deps.jobs.create_probe(
+        build_job(_job_name(slot), names.JOB_TYPE_WAKE, slot, None, command, options, deps.pool_node_names())
+    )
+
+
+def _job_name(slot: Node) -> str:
+    return job_name(slot.name, names.JOB_TYPE_WAKE, slot.uid)

@@ -1,0 +1,43 @@
+"""The table of sources: one function for each way in which a machine is requested. See `lifecycle/requests.py`."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.controllers.autoscaler_requests import autoscaler_requests, busy_node_requests
+from homelab_autoscaler.demand.idle import pod_requests
+from homelab_autoscaler.demand.rollout.requests import rollout_requests
+from homelab_autoscaler.lifecycle.hosts import dependency_requests
+from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput, SourceRow
+from homelab_autoscaler.lifecycle.user_requests import manual_power_on_requests, power_test_requests, stored_requests
+from homelab_autoscaler.maintenance.plan import maintenance_requests, upgrade_requests
+from homelab_autoscaler.schedule.backend.slot import window_requests
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+
+
+def source_table(
+    schedule_states: ScheduleStateCache,
+    current_pod_requests: Callable[[RequestInput], Iterable[MachineRequest]],
+    is_autoscaler_connected: Callable[[Group], bool],
+) -> tuple[SourceRow, ...]:
+    """Return the rows. A new claim is named after the first request."""
+    return (
+        SourceRow(stored_requests),
+        SourceRow(power_test_requests),
+        SourceRow(partial(window_requests, schedule_states)),
+        SourceRow(dependency_requests),
+        SourceRow(autoscaler_requests),
+        SourceRow(pod_requests),
+        SourceRow(rollout_requests),
+        SourceRow(maintenance_requests),
+        SourceRow(manual_power_on_requests),
+        SourceRow(upgrade_requests, is_last_resort=True),
+        SourceRow(current_pod_requests, is_last_resort=True),
+        SourceRow(partial(busy_node_requests, is_autoscaler_connected), is_last_resort=True),
+    )

@@ -1,0 +1,125 @@
+"""The requests that come from a person: the stored ones, a power test and a manual power-on."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_autoscaler.claim.sources import (
+    ADOPTION,
+    MANUAL,
+    MANUAL_POWER_ON,
+    POWER_TEST,
+    SCRIPT,
+    has_idle_timeout_ended,
+)
+from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle.boot import has_come_on
+from homelab_autoscaler.lifecycle.manual_power_on import kept_on_until
+from homelab_autoscaler.lifecycle.requests import MachineRequest
+from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
+from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, why_unreadable
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from homelab_autoscaler.lifecycle.requests import RequestInput
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.slot.requests import StoredRequests
+
+
+def stored_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Yield the requests in the slot's record. An unreadable record keeps a running machine on."""
+    snapshot, record = inputs.snapshot, updated_record(inputs)
+    if problem := why_unreadable(snapshot.slot):
+        yield MachineRequest(MANUAL, "unknown", wakes=False, end=f"while {problem}")
+    if record.on:
+        yield MachineRequest(MANUAL, record.on.by, record.on.until)
+    for key, script in record.scripts.items():
+        # With the `until` of a running command, each renewal would change the status.
+        running, ended = (
+            MachineRequest(SCRIPT, script.by, is_polled=True),
+            MachineRequest(SCRIPT, "ended", script.until, wakes=False),
+        )
+        yield ended if key == ENDED_SCRIPTS else running
+    if record.untested:
+        yield MachineRequest(POWER_TEST, "not run yet", wakes=_was_on_before_power_cut(snapshot))
+    if record.adopted:
+        yield MachineRequest(ADOPTION, wakes=_was_on_before_power_cut(snapshot))
+
+
+def updated_record(inputs: RequestInput) -> StoredRequests:
+    """Return the record that the slot should have now."""
+    snapshot, record, claim = inputs.snapshot, inputs.snapshot.stored_requests, inputs.snapshot.live_claim
+    if snapshot.is_reclaimed and not snapshot.is_returning:
+        record = replace(record, on=None, adopted=False)
+    if record.untested and has_passed_test(snapshot.slot):
+        record = replace(record, untested=False, adopted=True)
+    if record.adopted and claim and has_idle_timeout_ended(claim):
+        record = replace(record, adopted=False)
+    if (record.adopted or record.untested) and not snapshot.is_running:
+        # Otherwise they would keep the machine on after its next boot, whatever that boot is for.
+        if record.off or snapshot.has_kill_switch_on:
+            record = replace(record, adopted=False, untested=False)
+        elif inputs.operator.schedules.why_closed(snapshot):
+            record = replace(record, adopted=False)
+    if record.off and record.off.forced_at and _has_forced_boot_ended(inputs, record.off.forced_at):
+        record = replace(record, off=replace(record.off, forced_at=None))
+    return record
+
+
+def _has_forced_boot_ended(inputs: RequestInput, forced_at: datetime) -> bool:
+    snapshot, record = inputs.snapshot, power_on.current_record(inputs.snapshot, inputs.settings)
+    sent_at = snapshot.shutdown_record.maybe_sent_at
+    if record.is_manual or record.overrides:
+        is_new_boot = record.since is not None and record.since > forced_at
+    else:
+        is_new_boot = sent_at is not None and sent_at >= forced_at and has_come_on(snapshot, record)
+    return is_new_boot or not (snapshot.may_be_running or snapshot.live_claim)
+
+
+def _was_on_before_power_cut(snapshot: SlotSnapshot) -> bool:
+    """Return whether the pool has resumed after a power cut, and the machine has not been ready since."""
+    ups, last = snapshot.group.status.ups if snapshot.group else None, snapshot.slot.status.last_claim
+    if ups is None or ups.resumed_at is None:
+        return False
+    if claim := snapshot.owning_claim:
+        if claim.status.ready_at and claim.status.reason is not Reason.UPS_SHED:
+            ended_at = claim.metadata.deletion_timestamp or claim.status.finished_at
+            return ended_at is not None and ended_at < ups.resumed_at
+    if last is None:
+        return False
+    is_retry = last.last_failure_at is not None and last.call in {ADOPTION.call, POWER_TEST.call}
+    return is_retry or (last.scaled_down_at or last.finished_at or ups.resumed_at) < ups.resumed_at
+
+
+def power_test_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Request the boot of a power test, and the boot that undoes an interrupted test."""
+    snapshot, test = inputs.snapshot, PowerTest.read(inputs.snapshot.slot)
+    if test is None or is_test_over(snapshot):
+        return
+    if not test.is_active(snapshot.now):
+        yield MachineRequest(POWER_TEST, "interrupted", end="until the machine is back")
+    elif test.boots:
+        yield MachineRequest(POWER_TEST, until=test.until)
+
+
+def is_test_over(snapshot: SlotSnapshot) -> bool:
+    """Return whether the slot's power test has ended, and has no boot left to make."""
+    test, claim, last = PowerTest.read(snapshot.slot), snapshot.live_claim, snapshot.slot.status.last_claim
+    if test is None or snapshot.is_reclaimed or snapshot.keep_off or snapshot.has_kill_switch_on:
+        return True
+    if test.is_active(snapshot.now):
+        return False
+    has_failed = last is not None and last.last_failure_at is not None and last.last_failure_at >= test.until
+    return not test.was_running or has_failed or (claim is not None and claim.phase is ClaimPhase.READY)
+
+
+def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Keep a machine that a person has powered on for its pool's `manualPowerOn.keepFor`."""
+    if power_on.keep_for(inputs.snapshot) is None:
+        return
+    if until := kept_on_until(inputs.snapshot, power_on.current_record(inputs.snapshot, inputs.settings)):
+        yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)
