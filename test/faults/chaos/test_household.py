@@ -54,6 +54,27 @@ def household():
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
+    ("actions", "is_on"),
+    [
+        ((Household.claim, Household.start_script, Household.unclaim), True),
+        ((Household.deploy, Household.pull_power_cord), True),
+        ((Household.deploy, Household.delete_workloads, Household.shut_down), False),
+    ],
+    ids=["unclaim during a script", "power loss under a pod", "shutdown during the idle timeout"],
+)
+def test_machine_is_on_only_while_a_waking_request_remains(household, monkeypatch, actions, is_on):
+    monkeypatch.setattr(household._rng, "choice", max)  # The longest claim and the longest script.
+    (computer,), (judge,) = household.machines, household.judges.values()
+    for action in actions:
+        assert household.act(action, computer)
+        household.run(30)
+    household.run(1200)
+    assert not judge.violations
+    assert computer.is_up is is_on
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
     ("deploy", "rules"), [(Household.deploy, {"rule 2"}), (Household.deploy_with_pdb, {"rule 1", "rule 3"})]
 )
 def test_judge_detects_an_operator_that_never_takes_a_machine_back(household, monkeypatch, deploy, rules):

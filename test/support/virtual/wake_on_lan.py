@@ -49,12 +49,17 @@ def network_card(cluster: VirtualCluster, name: str) -> Iterator[NetworkCard]:
     cluster.assembly = replace(cluster.assembly, pod_policy=PodPolicy(allow_wake_on_lan=True))
     card = NetworkCard()
 
+    woken_periods: set[int] = set()
+
     def receive(job: str) -> None:
         if card.drops_packets:
             return
         card.packets.append(cluster.seconds)
-        if cluster.power(name) == Power.OFF and cluster.commands(name)[-1:] != ["on"]:
-            cluster.simulated_machine(name).command("on", job)
+        machine = cluster.simulated_machine(name)
+        period = len(machine.history)  # After a power loss, the last command is still "on".
+        if not machine.is_on and (period not in woken_periods or cluster.commands(name)[-1:] != ["on"]):
+            woken_periods.add(period)
+            machine.command("on", job)
 
     def send(driver: wake_on_lan.WakeOnLanDriver, _route: object) -> None:
         driver.context.clock.request("call", lambda: receive(driver.context.job_name))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any
@@ -12,6 +13,7 @@ from homelab_simulation.machines.spec import Power
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_simulation.machines.machine import Machine
+    from virtual.combinations.household.script import Script
 
 
 class Fault(StrEnum):
@@ -43,7 +45,6 @@ class Computer:
         copying_until: The person copies files to it until then, without a login or an inhibitor.
         in_use_since: When the current period of use began.
         answered_in_use: Its activity check has reported use, and neither an idle answer nor a power-off has followed.
-        forced_off: The latest order to power off was `unclaim --force`.
         confirmed_logins: The person has allowed the running power test to end logins.
         drivers: When each running driver started, by its action, such as "off".
         kill_startup: Its next startup Job is killed after it has sent its command.
@@ -52,13 +53,18 @@ class Computer:
         unproven_at: When the last shutdown Job ended that sent a command and left its effect open.
         appeared_at: When the person last made it appear, by a boot or with its cable. None after a driver's boot.
         with_owner: It has an owner, who made it appear and has not returned it.
-        has_claimed: The person has run `claim` since the last `unclaim`.
-        ordered_off: The person has asked for a power-off that no pod may stop, and it has not happened yet.
-        window: The start and the end of the only time in which its schedule allows it to be on.
+        claimed_until: The end of the user's setting "on".
+        kept_off_until: The end of the user's setting "off". At most one of the two is in the future.
+        forced_until: When the force of `unclaim --force` ended. It is infinite during the forced boot.
+        scripts: Each `claim -- COMMAND` that waits for it or is running.
+        may_be_restored: A power test or a power cut has interrupted a request that does not otherwise wake it.
+        sleeps_after: The seconds after each boot at which its own timer suspends it, unless it is in use.
+        ordered_off: A power test has asked for a power-off that no pod may stop, and it has not happened yet.
+        window: The start and the end of its schedule's only window.
+        mode: The mode of its schedule.
         adopted: It was running when its slot was created, and the person has not released it.
         untested: It waits for its first power test.
         workloads: The API path of each Job and Deployment that was created for it, by name.
-        released_by_person: The person has run a command that may power it off, and no driver has booted it since.
         host: The hypervisor of a virtual machine.
         guests: The virtual machines of a hypervisor that have a slot.
         foreign_guest_since: When the person started a guest without a slot, if that is running.
@@ -74,7 +80,6 @@ class Computer:
     in_use_since: float = 0
     answered_in_use: bool = False
     stopped_by_person: bool = False
-    forced_off: bool = False
     confirmed_logins: bool = False
     fault: Fault | None = None
     drivers: dict[str, float] = field(default_factory=dict)
@@ -86,16 +91,18 @@ class Computer:
     with_owner: bool = False
     reclaimed: bool = False
     claimed_until: float = 0
-    has_claimed: bool = False
-    is_retrying_claim: bool = False
-    kept_off_until: float = 0
+    kept_off_until: float = -math.inf
+    forced_until: float = -math.inf
+    scripts: list[Script] = field(default_factory=list)
+    may_be_restored: bool = False
+    sleeps_after: float = math.inf
     ordered_off: bool = False
     under_test: bool = False
     window: tuple[float, float] | None = None
+    mode: str = ""
     adopted: bool = True
     untested: bool = False
     workloads: dict[str, str] = field(default_factory=dict)
-    released_by_person: bool = False
     probe_fault: ProbeFault | None = None
     host: Computer | None = None
     guests: list[Computer] = field(default_factory=list)
@@ -143,6 +150,11 @@ class Computer:
     def is_in_use(self, now: float, *, ignore_logins: bool = False) -> bool:
         return (self.logged_in and not ignore_logins) or now < max(self.inhibited_until, self.copying_until)
 
+    def clear_setting(self, now: float) -> None:
+        """End the user's setting, whether that is on or off."""
+        self.claimed_until = 0
+        self.kept_off_until, self.forced_until = min(self.kept_off_until, now), min(self.forced_until, now)
+
     def begin_use(self, now: float) -> None:
         if not self.is_in_use(now):
             self.in_use_since = now
@@ -156,7 +168,14 @@ class Computer:
     def reboot(self, seconds: float) -> None:
         self._set_behaviour({"boot_seconds": seconds})
         self.end_sessions()
+        self.forced_until = -math.inf
         self.machine.reboot()
+
+    def lose_power(self) -> None:
+        if self.machine.is_on:  # The monitors need a command that explains the change.
+            self.command("off", MANUAL_SENDER)
+        self.end_sessions()
+        self.machine.cut_power()
 
     def set_cable(self, *, plugged_in: bool) -> None:
         self.plugged_in = plugged_in
@@ -171,6 +190,10 @@ class Computer:
             self.ordered_off &= not self.has_power_off
             self.has_power_off = False
             self.answered_in_use &= self.logged_in  # A session survives only a suspend.
+        if machine.power is Power.OFF and (self.is_standalone or not machine.behaviour.suspends):
+            self.forced_until = -math.inf
+        if machine.power is Power.UP and not self.ordered_off:
+            self.may_be_restored = self.under_test
         if machine.power is Power.STOPPING and not machine.behaviour.suspends:
             self.end_sessions()
 

@@ -14,6 +14,7 @@ from homelab_api import names
 from homelab_api.meta import parse_duration
 from homelab_simulation.machines.spec import Power
 from kube_sandbox.apimachinery import objects
+from virtual.combinations.household.failed_boots import FailedBoots
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -26,6 +27,10 @@ if TYPE_CHECKING:
 
 TOLERATE_ALL: Final = [{"operator": "Exists"}]
 _ACCEPT_SECONDS: Final = 120
+_WAKE_SECONDS: Final = 120
+_STALE_REQUEST_SECONDS: Final = 30
+"""A startup Job may begin this long after the last request has ended."""
+_SCRIPT: Final = "a script"
 _UNPROVEN_SECONDS: Final = 600
 """How long a running machine may still act on a power-off that had no result."""
 REACTION_SECONDS: Final = 10
@@ -42,17 +47,21 @@ class Judge:
     Attributes:
         violations: The first violation of each rule, with its time.
         evictions: The evicted pods of each workload since the person's last action.
+        boots: Whether failed boots excuse the operator from waking the machine.
     """
 
     def __init__(self, household: Household, computer: Computer) -> None:
         self.violations: dict[str, tuple[datetime, str]] = {}
         self.evictions: Counter[str] = Counter()
+        self.boots = FailedBoots(household.cluster.settings.max_attempts, household.cluster.settings.exhausted_after)
         self._household = household
         self._cluster = household.cluster
         self._computer = computer
         self._node: JsonObject | None = None
         self._pods: dict[str, JsonObject] = {}
-        self._reachable_since = self._waiting_since = math.inf
+        self._reachable_since = self._waiting_since = self._off_since = math.inf
+        self._had_reason_at = -math.inf
+        self._is_adopted = "wakeOnDemand" not in computer.pool
         self._wanted_since: dict[str, float] = {}
         self._wanted_at_power_off: set[str] = set()
         self._was_in_service = self._is_draining = False
@@ -68,11 +77,10 @@ class Judge:
         return all(taint["effect"] == "PreferNoSchedule" or taint["key"] in tolerated for taint in taints)
 
     def sample(self) -> None:
-        """Check rule 1, and keep track of what wants the machine. Call it every few seconds."""
+        """Check rules 1 and 7, and keep track of what wants the machine. Call it every few seconds."""
         computer, now = self._computer, self._cluster.seconds
         self._reachable_since = min(self._reachable_since, now) if computer.is_reachable else math.inf
-        if self._is_window_closed():
-            computer.claimed_until = 0
+        self._sample_wake()
         requests = self.requests()
         # A Job still wants the machine while it waits to replace an evicted pod.
         lasting = set() if self.is_forbidden() else requests | (self._wanted_since.keys() & computer.workloads.keys())
@@ -90,6 +98,58 @@ class Judge:
         else:
             self._is_draining = self._was_in_service and bool(self._node and self._node["spec"].get("unschedulable"))
 
+    def _sample_wake(self) -> None:
+        computer, now = self._computer, self._cluster.seconds
+        is_usable = self.accepts_pods and not computer.probe_fault
+        self.boots.sample(now, is_wanted=self.is_wanted(), is_usable=is_usable, is_failing=self._is_boot_failing())
+        is_due = not computer.machine.is_on and self.must_wake() and not self._has_fault()
+        self._off_since = min(self._off_since, now) if is_due else math.inf
+        if now - self._off_since > _WAKE_SECONDS:
+            self._report("rule 7", f"has had no power-on for two minutes although {min(self.requests())} wants it")
+        if self.has_reason_to_wake():
+            self._had_reason_at = now
+        if self._is_on_ups() and (computer.adopted or computer.untested) and computer.machine.is_on:
+            computer.may_be_restored = True
+        # Anything unusual may end an adoption, so rule 9 protects only an undisturbed first boot.
+        is_disturbed = self.is_forbidden() or computer.window or computer.probe_fault or not computer.is_reachable
+        self._is_adopted &= computer.adopted and not computer.untested and not is_disturbed
+
+    def is_wanted(self) -> bool:
+        return bool(self.requests()) and not self.is_forbidden()
+
+    def must_wake(self) -> bool:
+        """Return whether rule 7 applies. Every startup that the household's network can deliver is harmless."""
+        return self.is_wanted() and not self.boots.is_exhausted(self._cluster.seconds)
+
+    def has_reason_to_wake(self) -> bool:
+        """Return whether a power-on is allowed. Unlike `requests`, this includes the cases that are in doubt."""
+        computer = self._computer
+        has_pods = "wakeOnDemand" in computer.pool and self._pods
+        has_request = self.requests() or has_pods or computer.may_be_restored
+        return computer.under_test or (bool(has_request) and self._cluster.seconds >= computer.kept_off_until)
+
+    def _has_fault(self) -> bool:
+        return any(each.has_fault for each in (self._computer, self._computer.host) if each)
+
+    def _is_boot_failing(self) -> bool:
+        """Return whether a fault keeps the machine unusable although it is on and no startup Job is running."""
+        return self._has_fault() and self._computer.machine.is_on and "on" not in self._computer.drivers
+
+    def on_startup_end(self, *, has_failed: bool) -> None:
+        """Count a failed boot if the startup Job has failed, or if the cluster will not see its effect."""
+        if has_failed or not self._computer.plugged_in or self._computer.probe_fault:
+            self.boots.add(self._cluster.seconds)
+
+    def check_power_on_command(self, job_started_at: float) -> None:
+        """Check rule 8 when a driver powers the machine on."""
+        if not self.has_reason_to_wake() and self._had_reason_at < job_started_at - _STALE_REQUEST_SECONDS:
+            self._report("rule 8", "was powered on although nothing that wakes a machine wanted it")
+
+    def check_rejection(self) -> None:
+        """Check rule 10 when the CLI rejects a claim."""
+        if not (self._computer.reclaimed or self._computer.with_owner or self._is_on_ups(margin=_UPS_SECONDS)):
+            self._report("rule 10", "could not be claimed, although it is not reclaimed and has mains power")
+
     def on_power_off(self) -> None:
         """Remember what wanted the reachable machine before its shutdown Job started, unless that is a retry."""
         limit = self._computer.drivers["off"] - REACTION_SECONDS
@@ -97,16 +157,31 @@ class Judge:
             self._wanted_at_power_off = {name for name, since in self._wanted_since.items() if since < limit}
 
     def check_power_off_command(self) -> None:
-        """Check rule 4 when a power-off command arrives, whether or not the machine obeys it."""
+        """Check rules 4 and 9 when a power-off command arrives, whether or not the machine obeys it."""
         computer, now = self._computer, self._cluster.seconds
+        self._check_lasting_requests()
         is_in_use = computer.is_up and computer.is_in_use(now, ignore_logins=computer.confirmed_logins)
         was_reported, computer.answered_in_use = computer.answered_in_use, False
         if not computer.slot["activityCheck"] or not is_in_use or now - computer.in_use_since <= REACTION_SECONDS:
             return
-        if (self._has_power_cut() or (computer.forced_off and computer.ordered_off)) and not computer.guests:
+        if (self._has_power_cut() or self._began_before(computer.forced_until)) and not computer.guests:
             self._household.counts["overrides of use"] += 1
         elif computer.plugged_in or was_reported or computer.is_standalone:
             self._report("rule 4", "got a power-off command while it was in use")
+
+    def _check_lasting_requests(self) -> None:
+        computer, limit = self._computer, self._computer.drivers["off"] - REACTION_SECONDS
+        running_since = min((script.running_since for script in computer.scripts), default=math.inf)
+        since = max(running_since, self._wanted_since.get(_SCRIPT, math.inf), self._reachable_since)
+        # A failed boot allows one power cycle, and a shutdown without a result may be repeated.
+        if max(since, self._unproven_until()) < limit and not self.boots.count and not computer.probe_fault:
+            self._report("rule 9", "got a power-off command while a script was running")
+        elif self._is_adopted and computer.adopted and not self.is_forbidden():
+            self._report("rule 9", "got a power-off command although it is adopted")
+
+    def _began_before(self, end: float) -> bool:
+        """Return whether the running shutdown Job began before the operator could react to the end of an order."""
+        return self._computer.drivers["off"] < end + REACTION_SECONDS
 
     def _has_power_cut(self) -> bool:
         """Return whether the running shutdown Job began in a power cut."""
@@ -133,14 +208,24 @@ class Judge:
         """Return whether the person, a reclaim, a closed window or a power cut keeps pods off the machine."""
         computer, now = self._computer, self._cluster.seconds
         is_instructed = computer.ordered_off or computer.under_test or now < computer.kept_off_until
-        ups = computer.pool.get("ups")
-        has_power_cut = ups and now < self._household.mains_since + parse_duration(ups["resumeAfter"]).total_seconds()
         is_reclaimed = computer.reclaimed or computer.with_owner
-        return bool(is_instructed or is_reclaimed or has_power_cut or self._is_window_closed())
+        is_closed = self._is_window_closed() and not self._user_requests()
+        return is_instructed or is_reclaimed or self._is_on_ups() or is_closed
+
+    def _is_on_ups(self, margin: float = 0) -> bool:
+        """Return whether the UPS is on battery, or the pool still waits after a power cut."""
+        if not (ups := self._computer.pool.get("ups")):
+            return False
+        resumes_at = self._household.mains_since + parse_duration(ups["resumeAfter"]).total_seconds()
+        return self._cluster.seconds < resumes_at + margin
+
+    def _is_window_open(self) -> bool:
+        window = self._computer.window
+        return window is not None and window[0] <= self._cluster.seconds < window[1]
 
     def _is_window_closed(self) -> bool:
-        window = self._computer.window
-        return window is not None and not window[0] <= self._cluster.seconds < window[1]
+        """Return whether the schedule forbids the machine's use now."""
+        return self._computer.mode in {"Always", "OnDemand"} and not self._is_window_open()
 
     def _may_be_powering_off(self) -> bool:
         computer = self._computer
@@ -151,8 +236,15 @@ class Judge:
         return 0 if at is None else max(at, self._reachable_since) + _UNPROVEN_SECONDS
 
     def requests(self) -> set[str]:
-        is_claimed = self._cluster.seconds < self._computer.claimed_until
-        requests = {"the user"} if is_claimed or self._computer.is_retrying_claim else set()
+        """Return the requests that wake the machine, unless `is_forbidden` overrules them."""
+        return self._user_requests() | (set() if self._is_window_closed() else self._derived_requests())
+
+    def _user_requests(self) -> set[str]:
+        requests = {"the user"} if self._cluster.seconds < self._computer.claimed_until else set()
+        return requests | {_SCRIPT} if self._computer.scripts else requests
+
+    def _derived_requests(self) -> set[str]:
+        requests = {"its window"} if self._is_window_open() and self._computer.mode != "OnDemand" else set()
         if "wakeOnDemand" in self._computer.pool:
             requests |= {objects.labels(pod)["app"] for pod in self._pods.values() if self._is_request(pod)}
         return requests

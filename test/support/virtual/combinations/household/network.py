@@ -71,7 +71,7 @@ class Network(threading.local):
         self._clock.request("wait", 0)  # Until its first call, the thread runs at the same time as the event loop.
         candidates = (each for each in self._household.machines if self._job.startswith(each.name))
         self._computer = computer = max(candidates, key=lambda each: len(each.name))
-        computer.drivers[action] = self._cluster.seconds
+        computer.drivers[action] = self._started_at = self._cluster.seconds
         try:
             code, text = execute_request(request, context)
         except _JobKilled:
@@ -81,6 +81,9 @@ class Network(threading.local):
         # A stopped Job is deleted together with its result.
         if action == "off" and (context.was_stopped or (self._sent and (code or computer.machine.is_on))):
             computer.unproven_at = self._cluster.seconds
+        # A wake Job only repeats the command of a boot.
+        if action == "on" and not self._job.endswith("-wake") and not context.was_stopped:
+            self._household.judges[computer.name].on_startup_end(has_failed=bool(code))
         if self._unused_packet is not None:
             self._cluster.record.add(self._unused_packet)
         if code:
@@ -172,6 +175,7 @@ class Network(threading.local):
     def _power_on(self) -> None:
         computer = self._computer
         self._sent, self._unused_packet = True, None
+        self._household.judges[computer.name].check_power_on_command(self._started_at)
         computer.appeared_at = None
         if not computer.machine.behaviour.suspends:  # A resumed machine may still act on its power-off.
             computer.unproven_at = None
@@ -179,7 +183,6 @@ class Network(threading.local):
             off_for = self._cluster.time.now() - computer.machine.history[-1][0]
             computer.with_owner &= computer.stopped_by_person and off_for.total_seconds() < _REBOOT_SECONDS
         computer.ordered_off = False
-        computer.released_by_person = computer.under_test
         self._clock.request("call", partial(computer.command, "on", self._job, firmware_delay=0))
         if computer.kill_startup:
             computer.kill_startup = False

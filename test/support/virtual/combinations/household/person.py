@@ -34,6 +34,7 @@ from virtual.cluster import NAMESPACE, run_sync
 from virtual.combinations.homelab import Homelab
 from virtual.combinations.household.computer import Computer, Fault
 from virtual.combinations.household.judge import TOLERATE_ALL, Judge
+from virtual.combinations.household.script import Script
 from virtual.combinations.opt_in import HOSTNAME
 from virtual.ups import BATTERY, MAINS
 
@@ -104,7 +105,7 @@ class Household(Homelab):
         name, group = metadata["name"], metadata["labels"][names.LABEL_GROUP]
         behaviour = {
             "boot_seconds": rng.choice((10, 30, 60)),
-            "stop_seconds": rng.choice((5, 20, 90)),
+            "stop_seconds": rng.choice((5, 5, 20, 20, 90, 300, 420)),
             "announce_shutdown": rng.random() < 0.3,
         }
         cluster.add_machine(
@@ -146,11 +147,20 @@ class Household(Homelab):
         """Advance time while the judges check the machines. A crashed operator is restarted."""
         end = self.cluster.seconds + seconds
         while (left := end - self.cluster.seconds) > 0.001:
+            for computer in self.machines:
+                self._step(computer)
             for judge in self.judges.values():
                 judge.sample()
             self.cluster.run(min(left, STEP_SECONDS))
             if self.cluster.is_operator_dead():
                 self.cluster.restart()
+
+    def _step(self, computer: Computer) -> None:
+        """Do what happens without the person."""
+        for script in list(computer.scripts):
+            if reason := script.step(self.cluster.seconds):
+                self.note(f"{computer.name}: a script exits: {reason}")
+                self._end_script(computer, script)
 
     def act(self, action: Callable[[Household, Computer], str], computer: Computer) -> bool:
         """Perform an action, and return whether it was possible."""
@@ -183,6 +193,12 @@ class Household(Homelab):
             return ""
         self.cluster.call_in_loop(lambda: computer.command("off", MANUAL_SENDER, firmware_delay=0, **behaviour))
         return description
+
+    def pull_power_cord(self, computer: Computer) -> str:
+        if not computer.machine.is_on or computer.has_power_off or computer.is_watched:
+            return ""
+        self.cluster.call_in_loop(computer.lose_power)
+        return "it loses power for a moment, and stays off"
 
     def reboot(self, computer: Computer) -> str:
         if not computer.is_up or computer.has_power_off:
@@ -250,30 +266,47 @@ class Household(Homelab):
     # With the CLI
 
     def claim(self, computer: Computer) -> str:
-        """Claim the machine. If that is rejected although the machine runs, keep trying for a while."""
         seconds, judge = self._rng.choice((math.inf, math.inf, 240, 900)), self.judges[computer.name]
-        for _ in range(5):
-            until = self.cluster.seconds + seconds
-            if self._cli("claim", computer, *_for(seconds)):
-                computer.claimed_until, computer.kept_off_until, computer.ordered_off = until, 0, False
-                computer.has_claimed = True
-                return self._last_command
-            if not computer.is_reachable or judge.accepts_pods or judge.is_forbidden():
-                break
-            self.note(f"{computer.name}: {self._last_command}")
-            computer.is_retrying_claim = True
-            self.run(35)
-            computer.is_retrying_claim = False
+        if self._cli("claim", computer, *_for(seconds)):
+            computer.clear_setting(self.cluster.seconds)
+            computer.claimed_until, computer.ordered_off = self.cluster.seconds + seconds, False
+            judge.boots.reset()
+        else:
+            judge.check_rejection()
         return self._last_command
 
-    def unclaim(self, computer: Computer, *flags: str) -> str:
-        computer.claimed_until = 0
-        if not self._cli("unclaim", computer, *flags):
+    def start_script(self, computer: Computer) -> str:
+        now, seconds = self.cluster.seconds, self._rng.choice((60, 400, 1200, 2400))
+        script = Script(self._connection(), self.cluster.slot(computer.name), now, seconds)
+        computer.scripts.append(script)
+        if error := script.step(now):
+            self._end_script(computer, script)
+            if now >= computer.kept_off_until:
+                self.judges[computer.name].check_rejection()
+        self.counts["overlapping scripts"] += len(computer.scripts) > 1
+        return f"$ claim -- sleep {seconds}{error and ': '}{error}"
+
+    def stop_script(self, computer: Computer) -> str:
+        if not computer.scripts:
             return ""
-        computer.adopted = computer.untested = computer.has_claimed = False
-        computer.released_by_person = True
-        computer.forced_off = bool(flags) or (computer.forced_off and computer.ordered_off)
-        computer.ordered_off |= bool(flags)
+        self._end_script(computer, computer.scripts[0])
+        return "the person stops its oldest script"
+
+    def _end_script(self, computer: Computer, script: Script) -> None:
+        computer.scripts.remove(script)
+        script.finish()
+
+    def unclaim(self, computer: Computer, *flags: str) -> str:
+        now = self.cluster.seconds
+        has_setting = now < max(computer.claimed_until, computer.kept_off_until)
+        if not self._cli("unclaim", computer, *flags) and (flags or not has_setting):
+            return ""
+        computer.clear_setting(now)
+        computer.adopted = computer.untested = False
+        self.counts["unclaims during a script"] += bool(computer.scripts)
+        if flags:
+            computer.kept_off_until = math.inf
+            computer.forced_until = math.inf if computer.machine.is_on else -math.inf
         return self._last_command
 
     def force_unclaim(self, computer: Computer) -> str:
@@ -282,15 +315,15 @@ class Household(Homelab):
     def keep_off(self, computer: Computer) -> str:
         seconds = self._rng.choice((math.inf, math.inf, 60, 400))
         assert self._cli("keep-off", computer, *_for(seconds))
-        computer.kept_off_until, computer.claimed_until = self.cluster.seconds + seconds, 0
-        computer.released_by_person = True
+        computer.clear_setting(self.cluster.seconds)
+        computer.kept_off_until = self.cluster.seconds + seconds
         return self._last_command
 
     def undo_keep_off(self, computer: Computer) -> str:
         if computer.kept_off_until <= self.cluster.seconds:
             return ""
         assert self._cli("keep-off", computer, "--undo")
-        computer.kept_off_until = 0
+        computer.clear_setting(self.cluster.seconds)
         return self._last_command
 
     def reclaim(self, computer: Computer) -> str:
@@ -322,7 +355,7 @@ class Household(Homelab):
         def echo(line: str) -> None:
             if line.startswith(("Draining", "Powering")):
                 self.note(f"{computer.name}: power test: {line}")
-                computer.under_test = computer.released_by_person = True
+                computer.under_test = computer.may_be_restored = True
                 computer.ordered_off |= not line.startswith("Powering on")
 
         def confirm(_: str) -> bool:
@@ -349,10 +382,9 @@ class Household(Homelab):
         """Run a command, and return whether it was accepted. Sometimes add `--wait`, and cancel the wait."""
         if (command == "unclaim" or "--for" in flags) and self._rng.random() < 0.25:
             flags = (*flags, "--wait")
-        connection = Cluster(self.cluster.client, self._clock(mock.Mock(side_effect=_Cancelled)), NAMESPACE)
         module = reclaim if command in {"reclaim", "return"} else claim
         self._last_command = " ".join(("$", command, *flags))
-        with mock.patch.object(module, "open_cluster", return_value=contextlib.nullcontext(connection)):
+        with mock.patch.object(module, "open_cluster", return_value=contextlib.nullcontext(self._connection())):
             try:
                 CliRunner().invoke(_APPS[command], [computer.name, *flags], catch_exceptions=False)
             except _Cancelled:
@@ -363,6 +395,9 @@ class Household(Homelab):
                 self._last_command += f": {str(error)[:150]}"
                 return str(error).startswith(f"{computer.name} is not ")  # Only the wait failed.
         return True
+
+    def _connection(self) -> Cluster:
+        return Cluster(self.cluster.client, self._clock(mock.Mock(side_effect=_Cancelled)), NAMESPACE)
 
     def _clock(self, sleep: Callable[[float], None]) -> Any:
         return SimpleNamespace(now=self.cluster.clock.now, monotonic=self.cluster.clock.monotonic, sleep=sleep)
@@ -428,12 +463,12 @@ class Household(Homelab):
         end = start + timedelta(minutes=self._rng.choice((5, 15, 40)))
         windows = [{"from": f"{start:%H:%M}", "to": f"{end:%H:%M}"}]
         self.cluster.apply_schedule(computer.name, computer.name, schedule={"windows": windows}, mode=mode)
-        if mode != "OnDemandOutsideWindows":
-            computer.window = tuple(self.cluster.seconds + (time - now).total_seconds() for time in (start, end))
+        computer.mode = mode
+        computer.window = tuple(self.cluster.seconds + (time - now).total_seconds() for time in (start, end))
         return f"it gets the window {start:%H:%M}-{end:%H:%M} in mode {mode}"
 
     def delete_schedule(self, computer: Computer) -> str:
-        computer.window = None
+        computer.window, computer.mode = None, ""
         return super().delete_schedule(computer)
 
     # Faults

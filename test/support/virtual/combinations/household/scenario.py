@@ -21,6 +21,7 @@ _USUAL: Final = {
     Household.log_in: 3,
     Household.claim: 3,
     Household.unclaim: 3,
+    Household.start_script: 3,
     Household.start_backup: 3,
     Household.deploy: 1,
 }
@@ -28,6 +29,7 @@ _USUAL: Final = {
 _OCCASIONAL: Final = {
     Household.shut_down: 2,
     Household.suspend: 2,
+    Household.pull_power_cord: 2,
     Household.reboot: 2,
     Household.start_long_command: 4,
     Household.unplug: 1,
@@ -48,6 +50,7 @@ _OCCASIONAL: Final = {
 _UNDO: Final = {
     Household.log_out: 2,
     Household.stop_long_command: 1,
+    Household.stop_script: 1,
     Household.plug_in: 12,
     Household.repair: 3,
     Household.restore_power: 12,
@@ -61,14 +64,21 @@ _STANDALONE: Final = {
     StandaloneHousehold.copy_files: 2,
     StandaloneHousehold.start_foreign_guest: 3,
     StandaloneHousehold.break_probe: 3,
+    StandaloneHousehold.set_sleep_timer: 2,
 }
-_STANDALONE_UNDO: Final = {StandaloneHousehold.stop_foreign_guest: 4, StandaloneHousehold.repair_probe: 10}
+_STANDALONE_UNDO: Final = {
+    StandaloneHousehold.stop_foreign_guest: 4,
+    StandaloneHousehold.repair_probe: 10,
+    StandaloneHousehold.remove_sleep_timer: 1,
+}
 _OUTCOMES: Final = (
     "take-backs",
     "refusals",
     "answers in use",
     "overrides of use",
     "killed startup Jobs",
+    "overlapping scripts",
+    "unclaims during a script",
     "cancelled waits",
     "cancelled power tests",
 )
@@ -128,7 +138,7 @@ class HouseholdScenario:
         household, cluster = self.household, self._cluster
         household.note("the person undoes everything")
         for computer in household.machines:
-            if computer.has_claimed:
+            if cluster.seconds < computer.claimed_until:
                 household.act(Household.unclaim, computer)
         undo = list(self._undo)
         # Pods may stay if they are a request for their machine.

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+import math
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
-from homelab_simulation.machines.machine import MANUAL_SENDER
 from virtual.cluster import NAMESPACE
 from virtual.combinations.household.computer import ProbeFault
 from virtual.combinations.household.person import Household, read_example
@@ -32,7 +32,10 @@ class StandaloneHousehold(Household):
     """The household of an example that has a standalone machine."""
 
     def _create_pools(self, bodies: list[JsonObject]) -> None:
-        """Sometimes add a UPS, and a node that is powered off between the backups."""
+        """Sometimes remove `wakeOnDemand`, add a UPS, or add a node that is powered off between the backups."""
+        if self._rng.random() < 0.2:
+            del bodies[0]["spec"]["wakeOnDemand"]
+            self.note(f"pool {bodies[0]['metadata']['name']} has no wakeOnDemand")
         if not any("kubernetesNodeName" in body["spec"] for body in bodies) and self._rng.random() < 0.5:
             bodies += read_example("backup")
         if self._rng.random() < 0.4:
@@ -61,10 +64,15 @@ class StandaloneHousehold(Household):
         self.judges[host.name].check_guests_at_stop()
         host.foreign_guest_since = None
         for guest in host.guests:
-            if guest.machine.is_on:
-                guest.command("off", MANUAL_SENDER)
-            guest.end_sessions()
-            guest.machine.cut_power()
+            guest.lose_power()
+
+    def _step(self, computer: Computer) -> None:
+        super()._step(computer)
+        if computer.sleeps_after == math.inf or computer.is_in_use(self.cluster.seconds):
+            return
+        up_for = (self.cluster.time.now() - computer.machine.history[-1][0]).total_seconds()
+        if up_for > computer.sleeps_after and self.suspend(computer):
+            self.note(f"{computer.name}: its own timer suspends it")
 
     def _answer_check(self, computer: Computer, command: str) -> str | None:
         answer = super()._answer_check(computer, command)
@@ -93,6 +101,16 @@ class StandaloneHousehold(Household):
         computer.begin_use(self.cluster.seconds)
         computer.copying_until = self.cluster.seconds + seconds
         return f"the person copies files to it for {seconds} s"
+
+    def set_sleep_timer(self, computer: Computer) -> str:
+        if not computer.is_standalone or computer.guests or computer.sleeps_after < math.inf:
+            return ""
+        computer.sleeps_after = self._rng.choice((300, 900))
+        return f"it will sleep {computer.sleeps_after} s after each boot"
+
+    def remove_sleep_timer(self, computer: Computer) -> str:
+        seconds, computer.sleeps_after = computer.sleeps_after, math.inf
+        return "" if seconds == math.inf else "its sleep timer is removed"
 
     def start_foreign_guest(self, computer: Computer) -> str:
         if not computer.guests or not computer.can_start_guest or computer.foreign_guest_since is not None:

@@ -13,42 +13,24 @@ if TYPE_CHECKING:
     from virtual.combinations.household.computer import Computer
     from virtual.combinations.household.person import Household
 
-_WAKE_SECONDS: Final = 360
-"""Enough for a host to finish a shutdown and boot again."""
-_REBOOT_SECONDS: Final = 780
-"""The boot timeout, for which a claimed machine that has gone down may just be rebooting."""
 _BACKOFF_SECONDS: Final = 2700
-"""How long the startups that a fault has caused to fail may delay the next one."""
+"""How long a fault may delay the next shutdown of a guest."""
 
 
-class _WakeJudge(Judge):
-    """Adds rule 7."""
+class GuestJudge(Judge):
+    """Checks a node that runs on a host."""
 
-    _off_since = math.inf
-    _disturbed_at = _claimed_and_on_at = -math.inf
+    _disturbed_at = -math.inf
 
     def sample(self) -> None:
         super().sample()
-        computer, now = self._computer, self._cluster.seconds
-        if any(each.has_fault for each in (computer, computer.host) if each):
-            self._disturbed_at = now
-        if computer.machine.is_on and (computer.untested or computer.window or now < computer.claimed_until):
-            self._claimed_and_on_at = now
-        due_at = max(self._disturbed_at + _BACKOFF_SECONDS, self._claimed_and_on_at + _REBOOT_SECONDS)
-        is_due = self._must_wake() and now > due_at
-        self._off_since = min(self._off_since, now) if is_due and not computer.machine.is_on else math.inf
-        if now - self._off_since > _WAKE_SECONDS:
-            self._report("rule 7", f"has been off for six minutes although {min(self.requests())} wants it")
+        if self._has_fault():
+            self._disturbed_at = self._cluster.seconds
 
-    def _must_wake(self) -> bool:
-        return bool(self.requests()) and not self.is_forbidden()
-
-
-class GuestJudge(_WakeJudge):
-    """Checks a node that runs on a host."""
-
-    def _must_wake(self) -> bool:
-        return super()._must_wake() and not self._household.judges[self._computer.host.name].is_forbidden()
+    def must_wake(self) -> bool:
+        """The host's judge checks that the host comes up first."""
+        host = self._computer.host
+        return super().must_wake() and host.can_start_guest and not self._household.judges[host.name].is_forbidden()
 
     def _may_be_powering_off(self) -> bool:
         # Proxmox may act on a command at any later time. Only another shutdown ends that, and it needs the host.
@@ -56,7 +38,7 @@ class GuestJudge(_WakeJudge):
         return super()._may_be_powering_off() or (self._computer.unproven_at is not None and cannot_retry)
 
 
-class StandaloneJudge(_WakeJudge):
+class StandaloneJudge(Judge):
     """Checks a machine that is not a node."""
 
     def __init__(self, household: Household, computer: Computer) -> None:
@@ -74,20 +56,28 @@ class StandaloneJudge(_WakeJudge):
         self._wanted_at_power_off &= self._wanted_since.keys()
         self._mounted_since = {name: self._mounted_since.get(name, self._cluster.seconds) for name in self._mounts()}
 
-    def requests(self) -> set[str]:
-        guests = {guest.name: self._household.judges[guest.name] for guest in self._computer.guests}
-        wanted = {name for name, judge in guests.items() if judge.requests() and not judge.is_forbidden()}
-        return super().requests() | wanted
+    def _derived_requests(self) -> set[str]:
+        return super()._derived_requests() | {name for name, judge in self._guest_judges().items() if judge.is_wanted()}
 
-    def _must_wake(self) -> bool:
-        """A guest's own judge checks that the guest comes up."""
-        return bool(super().requests()) and not self.is_forbidden()
+    def must_wake(self) -> bool:
+        """A guest that is excused after failed boots does not need its host."""
+        guests = self._guest_judges().items()
+        excused = {name for name, judge in guests if judge.boots.is_exhausted(self._cluster.seconds)}
+        return super().must_wake() and bool(self.requests() - excused)
+
+    def has_reason_to_wake(self) -> bool:
+        has_guest = any(judge.has_reason_to_wake() for judge in self._guest_judges().values())
+        return super().has_reason_to_wake() or (has_guest and self._cluster.seconds >= self._computer.kept_off_until)
+
+    def _guest_judges(self) -> dict[str, Judge]:
+        return {guest.name: self._household.judges[guest.name] for guest in self._computer.guests}
 
     def check_power_off_command(self) -> None:
         """Check rules 4, 5 and 6."""
         super().check_power_off_command()
         computer, limit = self._computer, self._cluster.seconds - REACTION_SECONDS
-        if not computer.slot["activityCheck"] and not (computer.released_by_person or self._has_power_cut()):
+        is_ordered = computer.ordered_off or computer.under_test or self._began_before(computer.kept_off_until)
+        if not computer.slot["activityCheck"] and not (is_ordered or self._has_power_cut()):
             self._report("rule 4", "got a power-off command although nothing can tell whether it is in use")
         started = [
             computer.foreign_guest_since,
@@ -98,7 +88,7 @@ class StandaloneJudge(_WakeJudge):
         for name, node in self._mounts().items():
             # A power cut waits only for the nodes that it powers off.
             is_shed = node is not None and not (node.reclaimed or node.untested or node.has_fault)
-            is_overridden = (computer.forced_off and computer.ordered_off) or (self._has_power_cut() and not is_shed)
+            is_overridden = self._began_before(computer.forced_until) or (self._has_power_cut() and not is_shed)
             if self._mounted_since.get(name, math.inf) < limit and not is_overridden:
                 self._report("rule 6", f"got a power-off command while pod {name} had mounted its share")
 
