@@ -22,6 +22,7 @@ FIELD_DIGESTS: Final = (
     "428ec6f68550d223",  # 13
     "bf61977eeda177fd",  # 14
     "116debb3146c43f2",  # 15
+    "8b2bfe386270808e",  # 16
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)

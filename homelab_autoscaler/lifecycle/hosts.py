@@ -21,8 +21,8 @@ from homelab_autoscaler.claim.sources import (
     wakes_machine,
 )
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
+from homelab_autoscaler.lifecycle.requests import MachineRequest
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
-from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.slot.depends_on import HostRecord, describe_cycle, reported_host_problem
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.power_test import is_under_test
@@ -141,14 +141,14 @@ def waits_in_power_cut(server: SlotSnapshot, client: SlotSnapshot, settings: Set
     return abs(server.now - since) < wait
 
 
-def dependency_requests(inputs: RequestInput) -> Iterator[Request]:
+def dependency_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     """Request a host for each requested dependent, and keep it on until the last dependent has stopped."""
     host, claim = inputs.snapshot, inputs.snapshot.live_claim
     requesters = [entry.slot.name for entry in host.dependents if _requests_host(entry, inputs)]
     if requesters and (claim or not any(_host_problems(host, inputs))):
-        yield from (Request(DEPENDENCY, name, is_polled=True) for name in requesters)
+        yield from (MachineRequest(DEPENDENCY, name, is_polled=True) for name in requesters)
     elif claim and DEPENDENCY in current_sources(claim) and _is_still_used(inputs):
-        yield Request(DEPENDENCY, wakes=False, is_polled=True)
+        yield MachineRequest(DEPENDENCY, wakes=False, is_polled=True)
 
 
 def _requests_host(dependent: SlotSnapshot, inputs: RequestInput) -> bool:

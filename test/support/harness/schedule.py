@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
-from homelab_autoscaler.schedule.parser import ScheduleOverride, format_override
+from homelab_autoscaler.schedule.parser import format_override
+from homelab_autoscaler.schedule.window import ScheduleOverride
 
 if TYPE_CHECKING:
     from harness.pool import PoolClient

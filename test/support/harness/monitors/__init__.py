@@ -29,6 +29,7 @@ from harness.monitors.decisions import (
 from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
+    WakesOnlyWhileClaimed,
     NoJobsWhileReclaimed,
     NoObsoleteJobUnsuspended,
     NoPowerOffWhileClaimed,
@@ -60,6 +61,7 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     WritesHavePreconditions,
     ValidPhaseTransitions,
     BoundedCommands,
+    WakesOnlyWhileClaimed,
     ForeignMetadataPreserved,
     TargetSizeMatchesClaims,
     NoJobsWhileReclaimed,

@@ -13,8 +13,9 @@ from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason
 from homelab_api.v2alpha1.probe import ProbeState
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -280,8 +281,15 @@ def parse_timestamp(text: str | None) -> datetime | None:
 
 
 def is_kept_off(slot: str, at: datetime, state: ReplayState) -> bool:
-    """Return whether the slot has a keep-off annotation that has not ended."""
-    return is_in_effect(annotations(state.objects.get(("slot", slot))).get(KeepOff.annotation), at)
+    """Return whether the slot has a user's *off* that has not ended."""
+    off = stored_requests(slot, state).get("off")
+    return off is not None and is_in_effect(json.dumps(off), at)
+
+
+def stored_requests(slot: str, state: ReplayState) -> JsonObject:
+    """Return the slot's stored requests, or {} if it has none or they are unreadable."""
+    text = annotations(state.objects.get(("slot", slot))).get(StoredRequests.annotation, "")
+    return json.loads(text) if StoredRequests.parse(text) else {}
 
 
 def is_in_effect(text: str | None, at: datetime) -> bool:
@@ -290,3 +298,12 @@ def is_in_effect(text: str | None, at: datetime) -> bool:
         return False
     until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)
     return until is None or at < until
+
+
+def is_requested_by_user(slot: str, state: ReplayState) -> bool:
+    """Return whether a user's request counts, which it does outside the windows of a schedule too."""
+    is_stored = stored_requests(slot, state).keys() & {"on", "scripts", "untested"}
+    is_applied = any(
+        claim["spec"]["request"]["call"] == "Manual" for claim in filter(requests_machine, state.claims(slot))
+    )
+    return bool(is_stored) or is_applied or PowerTest.annotation in annotations(state.objects.get(("slot", slot)))

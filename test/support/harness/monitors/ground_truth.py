@@ -19,6 +19,7 @@ from harness.monitors.base import (
     is_deleting,
     is_in_effect,
     is_kept_off,
+    is_requested_by_user,
     parse_timestamp,
     phase,
     reclaims,
@@ -27,7 +28,6 @@ from harness.monitors.base import (
 from harness.monitors.schedules import WindowTracker, deleted_by_operator
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
@@ -231,7 +231,7 @@ class GroundTruthMonitor(Monitor):
             return "the kill switch is on, or it is kept off"
         if claim["spec"]["request"]["call"] == "Schedule" and (window is None or window.open is False):
             return "its window has closed"
-        if self.is_outside_window(slot, at, state) and annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) != "true":
+        if self.is_outside_window(slot, at, state) and not is_requested_by_user(slot, state):
             return "the slot's window has closed"
         return ""
 

@@ -24,6 +24,7 @@ from harness.monitors.base import (
 from harness.monitors.ground_truth import is_shed
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
+from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
@@ -76,7 +77,10 @@ class NoObsoleteJobUnsuspended(Monitor):
 
 
 class OneOperationAtATime(Monitor):
-    """At most one lifecycle Job runs per slot. Each Job sends its command once, and each claim powers on once."""
+    """At most one lifecycle Job runs per slot. Each Job sends its command once, and each claim powers on once.
+
+    `WakesOnlyWhileClaimed` checks the harmless startups that wake Jobs repeat.
+    """
 
     guarantee = "S2"
 
@@ -91,7 +95,7 @@ class OneOperationAtATime(Monitor):
                 job_slot(job) for job in jobs if not is_suspended(job) and not is_finished(job)
             )
             yield from (f"{count} lifecycle Jobs of slot {slot} run" for slot, count in running.items() if count > 1)
-        if not isinstance(entry, PowerCommand) or entry.sender == MANUAL_SENDER:
+        if not isinstance(entry, PowerCommand) or entry.sender == MANUAL_SENDER or is_wake(entry, state):
             return
         # A schedule can reuse the name of a deleted claim, and so of its Job.
         claim = owner_uid(state.known_jobs[entry.sender]) if entry.sender in state.known_jobs else ""
@@ -102,6 +106,28 @@ class OneOperationAtATime(Monitor):
             self._power_ons_by_claim[claim] += 1
             if self._power_ons_by_claim[claim] > 1:
                 yield f"claim {claim} powered {entry.machine} on more than once"
+
+
+class WakesOnlyWhileClaimed(Monitor):
+    """A wake Job is created only for a claimed machine that has no other Job and is not reclaimed."""
+
+    guarantee = "S22"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        job = entry.after if isinstance(entry, ObjectChange) and entry.kind == "job" and entry.created else None
+        if job is None or job_type(job) != names.JOB_TYPE_WAKE or not state.history.single_threaded:
+            return
+        slot = job_slot(job)
+        others = (other for other in state.all("job") if other is not job and job_slot(other) == slot)
+        if any(job_type(other) in LIFECYCLE_JOB_TYPES and not is_finished(other) for other in others):
+            yield f"Job {entry.name} was created while another Job of slot {slot} runs"
+        if reclaims(slot, state) or not any(map(requests_machine, state.claims(slot))):
+            yield f"Job {entry.name} was created although {slot} is reclaimed or has no claim"
+
+
+def is_wake(command: PowerCommand, state: ReplayState) -> bool:
+    """Return whether a wake Job has sent the command."""
+    return command.sender in state.known_jobs and job_type(state.known_jobs[command.sender]) == names.JOB_TYPE_WAKE
 
 
 class BoundedCommands(Monitor):
@@ -137,7 +163,8 @@ class BoundedCommands(Monitor):
             if len(recent) >= settings.flapping_limit and in_pause and not is_shed(job_slot(job), state):
                 yield f"slot {job_slot(job)} was asked to stop {len(recent) + 1} times within {window}"
         if isinstance(entry, PowerCommand) and entry.command == "on" and entry.sender != MANUAL_SENDER:
-            power_ons = sum(command.command == "on" and command.sender != MANUAL_SENDER for command in state.commands)
+            startups = (command for command in state.commands if command.command == "on")
+            power_ons = sum(command.sender != MANUAL_SENDER and not is_wake(command, state) for command in startups)
             if power_ons > self._claim_count:
                 yield f"{power_ons} power-ons for {self._claim_count} requests"
         if isinstance(entry, PowerChange):

@@ -17,12 +17,13 @@ from harness.monitors.base import (
     is_committed,
     is_deleting,
     is_kept_off,
+    is_requested_by_user,
     parse_timestamp,
     requests_machine,
 )
 from harness.record import ObjectChange, PowerChange
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ScheduledMachine
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.grace import DEFAULT_TIMEOUT, drain_timeout
@@ -148,7 +149,7 @@ class OffOutsideWindow(Monitor):
 def _is_exempt(machine: str, window: WindowState, state: ReplayState) -> bool:
     reclaimed = any(body["spec"]["slotRef"]["name"] == machine for body in state.all("reclaim"))
     return reclaimed or any(
-        annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) == "true"
+        is_requested_by_user(machine, state)
         or (window.machine.spec.allows_claims_outside_windows and not _schedule_uid(claim))
         for claim in filter(requests_machine, state.claims(machine))
     )
@@ -200,7 +201,7 @@ class OneClaimPerWindow(Monitor):
         for other in state.claims(entry.after["spec"]["slotRef"]["name"]):
             if other is entry.after or _schedule_uid(other) != schedule:
                 continue
-            may_keep_finalizer = ended_by_reclaim(other) or names.ANNOTATION_HANDOVER_FROM in annotations(entry.after)
+            may_keep_finalizer = ended_by_reclaim(other) or names.ANNOTATION_REPLACES in annotations(entry.after)
             if requests_machine(other) or (is_committed(other) and not may_keep_finalizer):
                 yield f"claim {entry.name} was created while {other['metadata']['name']} had the machine"
 

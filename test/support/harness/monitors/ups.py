@@ -17,8 +17,6 @@ from harness.monitors.decisions import UnsuspendMonitor
 from harness.monitors.ground_truth import GroundTruthMonitor, is_frozen, is_on_battery, is_shed, ups_state
 from harness.record import ObjectChange
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
-from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -92,7 +90,7 @@ class ShedClaimsReturn(GroundTruthMonitor):
 
     def _would_have_ended(self, claim: JsonObject, at: datetime, state: ReplayState) -> bool:
         slot, expires_at = claim["spec"]["slotRef"]["name"], parse_timestamp(claim["spec"].get("expiresAt"))
-        obeys_window = not is_shed(slot, state) and ANNOTATION_OUTSIDE_WINDOW not in annotations(claim)
+        obeys_window = not is_shed(slot, state) and claim["spec"]["request"]["call"] != "Manual"
         return (
             (expires_at is not None and expires_at <= at)
             or (obeys_window and self.is_outside_window(slot, at, state))
@@ -113,4 +111,4 @@ def _request(claim: JsonObject) -> str:
 def _is_discarded_by_user(entry: RecordEntry, state: ReplayState) -> bool:
     if not isinstance(entry, ObjectChange) or entry.kind != "slot" or state.author(entry):
         return False
-    return ShedClaim.annotation in annotations(entry.before).keys() - annotations(entry.after).keys()
+    return False

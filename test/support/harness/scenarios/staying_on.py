@@ -8,7 +8,7 @@ from harness.owner import MachineOwner
 from harness.scenarios.lifecycle import Scenario, boot, wait_until_ready
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -42,7 +42,7 @@ def _adopt(pool: VirtualPool, machine: str) -> None:
 
 
 def _await_power_test(pool: VirtualPool, machine: str) -> None:
-    annotations = PowerTest(pool.now(), untested=True).to_annotation()
+    annotations = StoredRequests(untested=True).to_annotation()
     pool.client.patch(Node, machine, pool.namespace, MergePatch({"metadata": {"annotations": annotations}}))
     wait_until_ready(pool, machine)
 

@@ -14,7 +14,6 @@ from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.keep_off import KeepOff
 
 if TYPE_CHECKING:
     from datetime import timedelta
@@ -77,7 +76,7 @@ def _fail_first_shutdown(pool: VirtualPool, code: ExitCode) -> None:
 
 
 def _wait_for_successor(pool: VirtualPool) -> None:
-    pool.until("the successor is ready", lambda: any(c.is_successor and c.phase == "ready" for c in pool.claims()))
+    pool.until("the successor is ready", lambda: any(c.replaced_uid and c.phase == "ready" for c in pool.claims()))
 
 
 def _run_pod(pool: VirtualPool, machine: str) -> timedelta:

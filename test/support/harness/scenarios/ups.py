@@ -8,7 +8,6 @@ from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
 
 from harness.scenarios.lifecycle import Scenario, wait_until_off
 from homelab_api.v2alpha1 import Call, Group, UpsState
-from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool

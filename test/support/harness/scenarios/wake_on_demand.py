@@ -10,7 +10,7 @@ from harness.scenarios.lifecycle import Scenario, boot, wait_until_off
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.keep_offs import keep_off
+from homelab_autoscaler.actions.claims import keep_off
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 

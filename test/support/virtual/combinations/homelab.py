@@ -22,7 +22,6 @@ from homelab_autoscaler.claim.create import ClaimFactory, NewClaim, SlotUnavaila
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
 from kube_sandbox.apimachinery import resources
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.operator import OperatorKilled

@@ -11,7 +11,6 @@ from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.state import resume_annotation
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import REPLICA_SETS

@@ -24,7 +24,7 @@ from homelab_autoscaler.cli.commands import claim, reclaim
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.slot.pod_policy import PodPolicy
-from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_simulation.machines.machine import MANUAL_SENDER
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import DEPLOYMENTS
@@ -128,7 +128,7 @@ class Household(Homelab):
             cluster.until("the machine has joined", lambda: self.takes_pods(name), step=10)
             slot["spec"]["kubernetesNodeName"] = f"node-{name}"
         if computer.untested:  # As `init` creates it.
-            metadata["annotations"] = PowerTest(cluster.time.now(), untested=True).to_annotation()
+            metadata["annotations"] = StoredRequests(untested=True).to_annotation()
         cluster.client.create_json(Node, slot, NAMESPACE)
 
     def _connect(self, computer: Computer) -> Judge:

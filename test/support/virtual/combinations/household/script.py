@@ -27,7 +27,7 @@ class Script:
 
     def __init__(self, connection: Cluster, slot: Node, now: float, seconds: float) -> None:
         self.running_since = math.inf
-        self._claim = ScriptClaim(connection, slot, force=False)
+        self._claim = ScriptClaim(connection, slot)
         self._seconds = seconds
         self._ends_at = now + _TIMEOUT_SECONDS
 
@@ -46,4 +46,5 @@ class Script:
         return ""
 
     def finish(self) -> None:
-        """Do what the CLI does when it exits, for any reason. The request expires, so there is nothing to do."""
+        """Do what the CLI does when it exits, for any reason."""
+        self._claim.finish()
