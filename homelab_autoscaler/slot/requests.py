@@ -106,6 +106,11 @@ class StoredRequests(RecordWithDefaults):
         """Whether anything in the record asks for the machine to be on."""
         return bool(self.on or self.scripts or self.adopted or self.untested)
 
+    @property
+    def is_releasable(self) -> bool:
+        """Whether the record has a request that `unclaim` ends."""
+        return bool(self.on or self.adopted or self.untested)
+
     def changes_to(self, slot: Node) -> dict[str, str | None]:
         """Return the annotation change that stores this record, or {} if the slot has an equal one."""
         is_stored = self == StoredRequests.read(slot) and not why_unreadable(slot)

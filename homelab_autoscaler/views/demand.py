@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
@@ -28,13 +27,6 @@ def idle_report(claim: NodeClaim | None, group: Group | None) -> IdleReport | No
     if condition is None or release_at:
         return IdleReport(release_at, None)
     return IdleReport(None, sanitize_message(condition.message))
-
-
-def without_repeated_pod(need: str, earlier: str) -> str:
-    """Return an `IdleReport.kept_on_by` that begins with "That pod" if the text before it has named its first pod."""
-    key, _, rest = need.removeprefix("Pod ").partition(" ")
-    is_repeated = need.startswith("Pod ") and re.search(rf"pod {re.escape(key)}(?!\.?[\w-])", earlier)
-    return f"That pod {rest}" if is_repeated else need
 
 
 def wake_on_demand_report(group: Group | None) -> WakeOnDemandReport | None:

@@ -155,13 +155,31 @@ class MaintenanceReport(JsonView):
 
 
 @dataclass(frozen=True, slots=True)
+class RequestReport(JsonView):
+    """One reason for a machine to be on."""
+
+    source: str
+    """For example Manual, Script, Schedule, WakeOnDemand or IncreaseSize (Cluster Autoscaler)."""
+    requester: str
+    """Who requests the machine, in words."""
+    until: datetime | None
+    """When the request ends. Null if that is not known."""
+    wakes: bool
+    """Whether the request powers the machine on. Otherwise it only keeps a running machine on."""
+    overruled_by: str | None
+    """Why the request does not count now. Null if it counts."""
+    text: str
+    """All of this in words. Without `until`, it states what ends the request."""
+
+
+@dataclass(frozen=True, slots=True)
 class ClaimReport(JsonView):
-    """A NodeClaim: a request for a machine to be on."""
+    """A NodeClaim, which keeps a machine on while any of its requests counts."""
 
     name: str
     phase: str
     source: str | None
-    """What requested the machine: for example IncreaseSize (Cluster Autoscaler), WakeOnDemand, Schedule or Manual."""
+    """The source of its first request, such as IncreaseSize (Cluster Autoscaler), Schedule or Manual."""
     requester: str
     """Who requested the machine, in words."""
     reason: str | None
@@ -227,6 +245,7 @@ class MachineReport(JsonView):
     claimed: bool | None
     free: bool | None
     exhausted: bool
+    requests: tuple[RequestReport, ...]
     claim: ClaimReport | None
     schedule: ScheduleReport | None
     idle: IdleReport | None
@@ -235,7 +254,7 @@ class MachineReport(JsonView):
     """Until when some pods do not wake the machine, because it was powered on for them and they did not run."""
     maintenance: MaintenanceReport | None
     shed: bool
-    """Whether a claim was shed in a power cut, and is created again when the pool resumes."""
+    """Whether a power cut overrules a stored request, which counts again when the pool resumes."""
     energy: EnergyReport
     timeline: tuple[Span, ...]
     """The display statuses of the last 24 hours, oldest first, as far as the slot's history covers them."""
@@ -290,6 +309,7 @@ class Explanation(JsonView):
     status: str | None
     """The display status. For a Cluster API machine, the phase of its ScheduledMachine."""
     summary: str
+    requests: tuple[RequestReport, ...]
     conditions: tuple[Line, ...]
     """Problems and delays that the summary does not mention. The title is the reason of the condition."""
     next: str

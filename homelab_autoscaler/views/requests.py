@@ -5,12 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
+from homelab_api.meta import format_time
+from homelab_autoscaler.views.models import RequestReport
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from datetime import datetime
 
-    from homelab_api.v2alpha1 import RequestStatus
+    from homelab_api.v2alpha1 import Node, RequestStatus
 
 
 def describe_request(request: RequestStatus, format_end: Callable[[datetime], str]) -> str:
@@ -18,3 +20,18 @@ def describe_request(request: RequestStatus, format_end: Callable[[datetime], st
     end = f"until {format_end(request.until)}" if request.until else request.end
     overruled = f" (overruled: {request.overruled_by})" if request.overruled_by else ""
     return sanitize_message(f"{request.requester}, {end}{overruled}")
+
+
+def request_reports(slot: Node) -> tuple[RequestReport, ...]:
+    """Return all requests that the operator has reported for the machine, including those that are overruled."""
+    return tuple(
+        RequestReport(
+            source=request.source,
+            requester=sanitize_message(request.requester),
+            until=request.until,
+            wakes=request.wakes,
+            overruled_by=sanitize_message(request.overruled_by) or None,
+            text=describe_request(request, format_time) + ("" if request.wakes else " (does not power the machine on)"),
+        )
+        for request in slot.status.requests
+    )

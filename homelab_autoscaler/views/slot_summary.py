@@ -14,13 +14,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import DisplayStatus, Group, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.sources import (
-    ADOPTION,
-    MAINTENANCE,
-    ROLLOUT,
-    WAKE_ON_DEMAND,
-    current_sources,
     describe_requester,
-    source_of,
 )
 from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.lifecycle import activity
@@ -37,9 +31,10 @@ from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
 from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
 from homelab_autoscaler.util.time_zones import format_in_zone
-from homelab_autoscaler.views.demand import backoff_ends, idle_report, without_repeated_pod
+from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.maintenance import maintenance_report
+from homelab_autoscaler.views.requests import describe_request
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -48,7 +43,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.models import IdleReport, MaintenanceReport
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
-_SHOWN_WHILE_BOOTING = frozenset({WAKE_ON_DEMAND, MAINTENANCE, ROLLOUT})
 _BLOCKING_CONDITIONS = (
     SlotCondition.UNKNOWN_GROUP,
     SlotCondition.INVALID_SLOT,
@@ -70,6 +64,7 @@ _DEFAULT_SETTINGS = Settings.model_construct()
 """For the CLI, which cannot read the operator's settings."""
 _FIXED_REASONS = {
     None: "not reconciled yet; check that the operator is running",
+    DisplayStatus.PENDING: "",
     DisplayStatus.CORDONED: "the node is cordoned and accepts no new pods",
     DisplayStatus.SCALING_DOWN: "no longer needed by Cluster Autoscaler",
     DisplayStatus.KEPT_ON: "on without a claim; the shutdown is delayed",
@@ -87,10 +82,10 @@ class SlotSummary:
         power: The observed power state as text, or "" if the slot has not been reconciled.
         claim: The name of the active claim that owns the slot, or "".
         claim_deleting: Whether that claim is being deleted.
-        requester: Who created that claim, in words, or "".
+        requester: Who requests the machine with that claim, in words, or "".
         since: When the display status last changed, or None if none was ever reported.
         reason: Why the slot has this status, or what it is waiting for.
-        shed: Whether a shed claim is created again after a power cut.
+        shed: Whether a power cut overrules a stored request.
     """
 
     slot: str
@@ -121,20 +116,24 @@ def summarize_slot(
     """Return the row for one slot. `slot_schedules` evaluates whether its schedule's window is open."""
     slot, claim = machine.slot, machine.claim
     reason = _blocking_reason(machine) or _status_reason(machine, slot_schedules)
-    if claim is None and StoredRequests.read(slot).on and not is_shed(machine):
-        # A condition such as Exhausted must not hide that the operator keeps trying.
-        waiting = (entry.message for entry in slot.status.conditions if entry.reason == STILL_REQUESTED)
-        reason = next(waiting, f"requested by a user; {reason}")
+    if claim is None:  # A condition such as Exhausted must not hide that the operator keeps trying.
+        reason = next((entry.message for entry in slot.status.conditions if entry.reason == STILL_REQUESTED), reason)
     idle, shed = idle_report(claim, machine.group), claim is None and is_shed(machine)
     has_read = machine.has_read(NodeClaim, CoreNode)
     maintenance = maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None
-    shed_note = "its claim is created again when the pool resumes" if shed else ""
     backoff_until = max(backoff_ends(slot, machine.at).values(), default=None)
     backoff_note = (
         f"some pods cannot wake it until {format_in_zone(backoff_until)}" if backoff_until and not claim else ""
     )
-    idle_note = _idle_note(idle, reason)
-    notes = (_keep_off_note(machine), reason, shed_note, backoff_note, idle_note, _maintenance_note(maintenance))
+    requests = "; ".join(describe_request(request, format_in_zone) for request in slot.status.requests)
+    notes = (
+        _keep_off_note(machine),
+        reason,
+        requests and f"requested by {requests}",
+        f"idle, released {format_in_zone(idle.release_at)}" if idle and idle.release_at else "",
+        backoff_note,
+        _maintenance_note(maintenance),
+    )
     return SlotSummary(
         slot=slot.name,
         group=slot.group,
@@ -158,20 +157,9 @@ def _keep_off_note(machine: MachineObjects) -> str:
     return keep_off.describe(format_in_zone) if keep_off else ""
 
 
-def _idle_note(idle: IdleReport | None, reason: str) -> str:
-    if idle is None:
-        return ""
-    if idle.release_at:
-        return f"idle, released {format_in_zone(idle.release_at)}"
-    first = without_repeated_pod(idle.kept_on_by or "", reason).partition(". ")[0]  # `explain` shows the rest.
-    return first[:1].lower() + first[1:]
-
-
 def _maintenance_note(maintenance: MaintenanceReport | None) -> str:
     if maintenance is None:
         return ""
-    if maintenance.extended_until:
-        return f"the cordon extends the maintenance wake, at most until {format_in_zone(maintenance.extended_until)}"
     if maintenance.next_at:
         return f"next maintenance wake {format_in_zone(maintenance.next_at)}"
     return "a maintenance wake is due" if maintenance.due else ""
@@ -191,14 +179,12 @@ def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> st
     match status := machine.slot.status.display_status:
         case DisplayStatus.OFF:
             return "" if _keep_off_note(machine) else _off_reason(machine, slot_schedules)
-        case DisplayStatus.PENDING:
-            return _describe_request(machine)
-        case DisplayStatus.BOOTING if machine.claim and source_of(machine.claim) in _SHOWN_WHILE_BOOTING:
-            return f"{_describe_request(machine)}; {_describe_unfinished_job(machine) or _not_ready_reason(machine)}"
         case DisplayStatus.BOOTING | DisplayStatus.NOT_READY:
             return _describe_unfinished_job(machine) or _not_ready_reason(machine)
         case DisplayStatus.READY:
-            return _describe_request(machine) + _format_pod_count(machine.pod_count)
+            return (
+                "" if machine.pod_count is None else f"{machine.pod_count} pod{'' if machine.pod_count == 1 else 's'}"
+            )
         case DisplayStatus.DRAINING:
             return "evicting pods" + (f", {machine.pod_count} left" if machine.pod_count else "")
         case DisplayStatus.POWERING_OFF:
@@ -262,26 +248,6 @@ def _not_ready_reason(machine: MachineObjects) -> str:
     if machine.node is None and is_booting:
         return "waiting for the node to join the cluster"
     return machine.observation.unusable_reason or "the node can accept pods; finishing the startup"
-
-
-def _describe_request(machine: MachineObjects) -> str:
-    claim = machine.claim
-    if claim is None:
-        return "the claim has ended" if machine.has_read(NodeClaim) else "the claim could not be read"
-    if StoredRequests.read(machine.slot).untested:
-        return f"stays on until `homelab-autoscaler power test {claim.slot_name} --yes` passes"
-    request = f"requested by {describe_requester(claim)}"
-    if current_sources(claim) == {ADOPTION}:
-        return "powered on again" if claim.status.job_name else "was already running"
-    ends = [entry.until for entry in claim.status.requests if entry.source != WAKE_ON_DEMAND.call]
-    expires_at = max(filter(None, ends)) if ends and all(ends) else None
-    return f"{request} until {format_in_zone(expires_at)}" if expires_at else request
-
-
-def _format_pod_count(count: int | None) -> str:
-    if count is None:
-        return ""
-    return ", 1 pod" if count == 1 else f", {count} pods"
 
 
 def with_reported_heartbeat(snapshot: SlotSnapshot) -> SlotSnapshot:

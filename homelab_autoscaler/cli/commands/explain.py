@@ -165,7 +165,9 @@ def format_explanation(explanation: Explanation | PodExplanation, now: datetime,
         sections["What you can do"] = actions
     else:
         width = max(len(line.title) for line in explanation.details) + len(":")
-        sections |= {
+        sections = {
+            "Requests": [request.text for request in explanation.requests],
+            **sections,
             "What happens next": [explanation.next, *(format_deadline(entry, now) for entry in explanation.deadlines)],
             "What you can do": actions,
             "Details": [f"{line.title + ':':{width}}  {line.text}" for line in explanation.details if verbose],

@@ -46,6 +46,7 @@ def explain_capi_machine(machine: ScheduledMachine, commands: CommandBuilder) ->
         name=machine.name,
         status=status.phase,
         summary=sanitize_message(f"{machine.name} {summary}"),
+        requests=(),
         conditions=tuple(replace(line, text=sanitize_message(line.text)) for line in condition_lines(abnormal)),
         next=sanitize_message(next_step),
         deadlines=(),

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.demand.usage import STAYS_ON_FOR_POD
 from homelab_autoscaler.lifecycle import activity
-from homelab_autoscaler.views.demand import backoff_ends, idle_report, without_repeated_pod
+from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.models import Action, Deadline
 from homelab_autoscaler.views.power_off import describe_power_off
 from homelab_autoscaler.views.text import sentence
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Group, Node
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.views.models import MaintenanceReport
 
@@ -41,25 +41,11 @@ def pool_conditions(group: Group | None) -> list[Condition]:
     return [entry for entry in conditions if entry.type in _POOL_CONDITIONS]
 
 
-def describe_requesters(slot: Node, group: Group | None) -> str:
-    """Return who may request a machine of the pool, as the subject of a sentence."""
-    if slot.spec.probe:
-        return f"{'a pod that needs it, ' if group and group.spec.wake_on_demand else ''}a schedule or a user"
-    if group is None or group.spec.wake_on_demand is None:
-        return "Cluster Autoscaler, a schedule or a user"
-    if group.uses_cluster_autoscaler:
-        return "a pending pod that is tied to it, Cluster Autoscaler, a schedule or a user"
-    return "a pending pod, a schedule or a user"
-
-
-def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None, summary: str) -> Iterator[str]:
-    """Yield further sentences about what happens next. They follow `summary`."""
+def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None) -> Iterator[str]:
+    """Yield further sentences about what happens next."""
     idle = idle_report(snapshot.owning_claim, snapshot.group)
     if idle and idle.kept_on_by and activity.reported_wait(snapshot.slot) is None:
-        yield sentence(without_repeated_pod(idle.kept_on_by, summary))
-    if record := ShedClaim.read(snapshot.slot):
-        unless = ", unless it has expired by then" if record.expires_at else ""
-        yield f"Its claim is created again when the pool resumes{unless}."
+        yield sentence(idle.kept_on_by)
     if maintenance is not None and maintenance.due:
         waits = f", but waits because {maintenance.blocked_by}" if maintenance.blocked_by else ""
         yield sentence(f"a maintenance wake is due{waits}")

@@ -16,7 +16,6 @@ from homelab_api.v2alpha1 import (
     DisplayStatus,
     OnDrainTimeout,
     PowerState,
-    Reason,
     ReclaimCondition,
     SlotCondition,
     UpsState,
@@ -24,18 +23,9 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
 from homelab_autoscaler.claim.sources import (
-    ADOPTION,
-    DEPENDENCY,
-    MANUAL,
-    ROLLOUT,
-    SCHEDULE,
     describe_requester,
-    source_of,
 )
-from homelab_autoscaler.claim.take_back import TakeBack
-from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.claim.wording import describe_state
-from homelab_autoscaler.demand.idle import stored_need
 from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
@@ -51,17 +41,14 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.phase import is_cordoned_by_talos
-from homelab_autoscaler.schedule.slot_schedule import has_grace_period
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import FreezeCause
-from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
 from homelab_autoscaler.ups.state import resume_annotation
 from homelab_autoscaler.views.explain import standalone
 from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
-from homelab_autoscaler.views.explain.expiry import describe_expiry
 from homelab_autoscaler.views.explain.features import (
     actions_against_use,
-    describe_requesters,
     pool_conditions,
     pool_deadlines,
     pool_outlook,
@@ -69,7 +56,8 @@ from homelab_autoscaler.views.explain.features import (
 from homelab_autoscaler.views.explain.hosts import active_dependents, describe_awaited_hosts
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
-from homelab_autoscaler.views.power_off import power_off_caveat, why_stays_on
+from homelab_autoscaler.views.power_off import describe_power_off, why_stays_on
+from homelab_autoscaler.views.requests import request_reports
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
 
 if TYPE_CHECKING:
@@ -83,7 +71,6 @@ if TYPE_CHECKING:
 _NO_HEARTBEAT_STATUSES: Final = frozenset({DisplayStatus.OFF, DisplayStatus.POWERING_OFF, DisplayStatus.UNKNOWN})
 _RELEASED_STATUSES: Final = frozenset({DisplayStatus.SCALING_DOWN, DisplayStatus.DRAINING, DisplayStatus.KEPT_ON})
 _CONFIG_ERRORS: Final = frozenset({SlotCondition.UNKNOWN_GROUP, SlotCondition.INVALID_SLOT})
-_RELEASE_CAUSES: Final = {Reason.IDLE: "no pod needed it", Reason.UPS_SHED: "its claim was released in a power cut"}
 
 
 def explain_slot(
@@ -110,22 +97,18 @@ def explain_slot(
     chain += describe_awaited_hosts(snapshot.slot, snapshot.related_slot) if status is DisplayStatus.PENDING else ()
     summary = " ".join([_summary(snapshot, status, settings), *chain])
     maintenance = maintenance_report(snapshot, settings, others)
-    next_step = (
-        _next_step_for_owner(snapshot, status)
-        or _next_step_if_in_use(snapshot)
-        or _next_step_if_kept_off(snapshot, status)
-        or _next_step(snapshot, status, closed_schedule)
-    )
+    next_step = _next_step(snapshot, status, closed_schedule)
     deadlines = [*_deadlines(snapshot, status, settings), *pool_deadlines(snapshot, maintenance)]
     if snapshot.keep_off and snapshot.keep_off.until:
-        deadlines.append(Deadline(snapshot.keep_off.until, "The keep-off ends, and the machine can be claimed again."))
+        deadlines.append(Deadline(snapshot.keep_off.until, "The keep-off ends, and requests count again."))
     return Explanation(
         namespace=snapshot.slot.namespace,
         name=snapshot.slot.name,
         status=status,
         summary=summary,
+        requests=request_reports(snapshot.slot),
         conditions=tuple(line for line in condition_lines(_abnormal_conditions(snapshot)) if line.text not in summary),
-        next=" ".join([next_step, *pool_outlook(snapshot, maintenance, summary)]),
+        next=" ".join([next_step, *pool_outlook(snapshot, maintenance)]),
         deadlines=tuple(sorted(deadlines, key=lambda deadline: deadline.at)),
         actions=tuple(_actions(snapshot, status, commands, closed_schedule)),
         details=detail_lines(snapshot, settings, schedule_text),
@@ -144,14 +127,6 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
     """Return one or two sentences about what the machine is doing, and why."""
     claim, reclaim = snapshot.owning_claim, snapshot.reclaim
     requested = f"{describe_requester(claim)} requested it" if claim else ""
-    if claim is not None and source_of(claim) is ADOPTION:
-        is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
-        is_off = status is DisplayStatus.BOOTING or snapshot.power is PowerState.OFF
-        requested = (
-            "it has a claim" if is_off or is_restored else "it was already running when it was added to its pool"
-        )
-    elif claim is not None and awaits_power_test(claim):
-        requested = f"`homelab-autoscaler power test {claim.slot_name} --yes` has not passed yet"
     unclaimed = _why_unclaimed(snapshot)
     blocker = sentence(blocking_message(snapshot, settings))
     is_on = snapshot.power is PowerState.ON
@@ -187,13 +162,9 @@ def _why_unclaimed(snapshot: SlotSnapshot) -> str:
     claim = snapshot.owning_claim
     if snapshot.keep_off:
         return f"it is {snapshot.keep_off.describe()}"
-    if claim is None:
-        return "its claim was released in a power cut" if ShedClaim.read(snapshot.slot) else "it has no claim"
-    if claim.wants_machine:
-        return "it was released before its new claim was created"
-    if claim.phase is ClaimPhase.FAILED:
+    if claim is not None and claim.phase is ClaimPhase.FAILED:
         return f"its claim {describe_state(claim.phase, claim.status.reason)}"
-    return _RELEASE_CAUSES.get(end_reason(claim), "its claim was released")
+    return "its claim was released" if claim else "it has no claim"
 
 
 def _describe_boot(snapshot: SlotSnapshot) -> str:
@@ -205,49 +176,27 @@ def _describe_boot(snapshot: SlotSnapshot) -> str:
     return "Its node has not joined the cluster yet." if is_missing else sentence(snapshot.unusable_reason or "")
 
 
-def _next_step_for_owner(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
-    """Return what happens instead of a shutdown to a machine that its owner powered on, or ""."""
-    if snapshot.freeze is not None or not snapshot.is_recorded_as_owners or status not in _RELEASED_STATUSES:
-        return ""
-    return "Its owner powered it on, so the operator drains it, reclaims it for its owner and leaves it on."
-
-
-def _next_step_if_in_use(snapshot: SlotSnapshot) -> str:
-    if activity.reported_wait(snapshot.slot) is None:
-        return ""
-    return "The operator keeps running its activity check, and powers it off when it is idle and no pod needs it."
-
-
-def _next_step_if_kept_off(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
-    """Return what happens to a machine that is kept off, or "" if it is the same as after any release."""
-    claim, keep_off = snapshot.owning_claim, snapshot.keep_off
-    if keep_off is None or status in {DisplayStatus.RECLAIMED, DisplayStatus.UNMANAGED}:
-        return ""
-    if claim is not None and claim.wants_machine:
-        when = " when the pool is no longer frozen" if snapshot.freeze else ""
-        return f"It is {keep_off.describe()}, so the operator releases its claim{when}."
-    return "No pod or schedule can power it on until the keep-off ends." if status is DisplayStatus.OFF else ""
-
-
 def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: ClosedSchedule | None) -> str:
     """Return what happens if the user does nothing."""
-    claim, freeze = snapshot.owning_claim, snapshot.freeze
-    if freeze is not None and snapshot.group is not None:
+    if snapshot.freeze is not None and snapshot.group is not None:
         return "The machine is not powered on or off until the freeze ends."
+    if snapshot.is_recorded_as_owners and status in _RELEASED_STATUSES:
+        return "Its owner powered it on, so the operator drains it, reclaims it for its owner and leaves it on."
+    if activity.reported_wait(snapshot.slot):
+        return "The operator keeps running its activity check, and powers it off when it is idle and not requested."
     if _is_job_stuck(snapshot):
         return "Its power Job cannot start. The Job continues once you fix the cause."
-    is_claimed = claim is not None and claim.wants_machine
-    if not is_claimed and find_claim_to_renew(snapshot.slot, snapshot.claims):
-        return "A user has claimed it, so the operator keeps claiming it until that claim ends or you run `unclaim`."
+    is_requested = any(not request.overruled_by and request.wakes for request in snapshot.slot.status.requests)
     stays_off, powers_on = _describe_next_start(snapshot, closed_schedule)
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
-    stays_on = _describe_end_of_claim(snapshot)
+    outcome = describe_power_off(snapshot.slot, force=snapshot.overrides_use, by_user=snapshot.keep_off is not None)
+    stays_on = f"When no request counts any more, it is {outcome}."
     becomes_ready = (
         f"It becomes Ready as soon as its {'node can accept pods' if snapshot.node_name else 'probes succeed'}."
     )
     is_running = snapshot.power is PowerState.ON or found_machine_running(snapshot)
     return {
-        DisplayStatus.OFF: stays_off,
+        DisplayStatus.OFF: "It is requested, so it gets a new claim." if is_requested else stays_off,
         DisplayStatus.PENDING: becomes_ready if is_running else powers_on,
         DisplayStatus.BOOTING: becomes_ready,
         DisplayStatus.READY: stays_on,
@@ -256,35 +205,29 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
             if has_grace_cordon(snapshot.node)
             else f"{stays_on} The operator does not uncordon the node."
         ),
-        DisplayStatus.NOT_READY: (
-            f"It may be rebooting. {stays_on}"
-            if claim is not None and cordon_extension_end(claim, snapshot.node, snapshot.now)
-            else "It becomes Ready again if the node recovers. Without a heartbeat, its claim fails."
-        ),
+        DisplayStatus.NOT_READY: "It becomes Ready again if the node recovers. Without a heartbeat, its claim fails.",
         DisplayStatus.SCALING_DOWN: "Cluster Autoscaler drains it and releases its claim. Then it is powered off.",
         DisplayStatus.DRAINING: "The operator powers it off when its pods are gone.",
         DisplayStatus.POWERING_OFF: (
             "The operator powers it on again when the shutdown has ended."
-            if is_claimed
+            if is_requested
             else "It becomes Off when the shutdown is confirmed."
         ),
         DisplayStatus.KEPT_ON: (
             "It stays on until the pool resumes, and is then powered off unless it is requested."
             if is_recovering
-            else "The operator drains it and powers it off as soon as nothing blocks the shutdown."
+            else f"Once nothing else keeps it on, it is {outcome}."
         ),
         DisplayStatus.RECLAIMED: "The operator does not power it on or off until it is returned.",
         DisplayStatus.UNMANAGED: "The operator does not power it on or off until you correct the configuration.",
         DisplayStatus.UNKNOWN: "Its power state stays unknown until its node is Ready or a shutdown succeeds.",
-        **standalone.next_steps(snapshot, stays_on),
+        **standalone.next_steps(snapshot),
     }[status]
 
 
 def _describe_next_start(snapshot: SlotSnapshot, closed_schedule: ClosedSchedule | None) -> tuple[str, str]:
     """Return when a machine that is off is powered on: without a claim, and with one."""
-    dependent = f"{DEPENDENCY.description}, " if snapshot.dependent_names else ""
-    stays_off = f"It stays off until {dependent}{describe_requesters(snapshot.slot, snapshot.group)} claims it."
-    stays_off += " If you power it on, it stays on." if find_interrupted_claim(snapshot.slot, snapshot.claims) else ""
+    stays_off = f"It stays off until {'the keep-off ends and ' if snapshot.keep_off else ''}it is requested."
     powers_on = f"The operator powers it on{' when its host is ready' if snapshot.awaited_host else ''}."
     if find_power_cut(snapshot.group):
         stays_off = powers_on = "It stays off until the power cut is over."
@@ -295,29 +238,6 @@ def _describe_next_start(snapshot: SlotSnapshot, closed_schedule: ClosedSchedule
     elif closed_schedule is not None:
         stays_off = sentence(closed_schedule.explanation)
     return stays_off, powers_on
-
-
-def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
-    claim = snapshot.owning_claim
-    stays_on = "It stays on until its claim is released."
-    if claim is not None and source_of(claim) is SCHEDULE:
-        afterwards = "" if has_grace_period(snapshot) else ", and then for as long as a pod needs it"
-        stays_on = f"It stays on until the window of its schedule closes{afterwards}."
-    elif claim is not None and source_of(claim) is DEPENDENCY:
-        stays_on = "It stays on until the machines that depend on it are off."
-    elif claim is not None and source_of(claim) is ROLLOUT:
-        stays_on = "It stays on until the rollout has ended or timed out, and while its node is cordoned."
-    elif claim is not None and cordon_extension_end(claim, snapshot.node, snapshot.now):
-        stays_on = "It stays on until its claim expires, and the claim is extended while the node is cordoned."
-    elif claim is not None and claim.spec.expires_at:
-        stays_on = "It stays on until its claim expires."
-    elif claim is not None and carries_request(snapshot.slot, claim) and claim.spec.expires_at is None:
-        stays_on = "It stays on until its claim is released. If the claim fails, the operator claims it again."
-    elif claim is not None and is_released_when_idle(claim, snapshot.group):
-        stays_on = "It stays on until no pod has needed it for the pool's idleTimeout."
-    elif claim is not None and snapshot.node_name and not source_of(claim).protects_from_scale_down:
-        stays_on = "It stays on until Cluster Autoscaler scales it down or you release its claim."
-    return stays_on
 
 
 def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) -> Iterator[Deadline]:
@@ -332,10 +252,6 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     )
     if is_booting and claim is not None and (deadline := fails_at(snapshot, claim, settings)):
         yield Deadline(deadline, "The claim fails if the machine is not ready by then.")
-    if claim is not None and (extended_until := cordon_extension_end(claim, snapshot.node, snapshot.now)):
-        yield Deadline(extended_until, "The claim expires even if the node is still cordoned.")
-    elif claim is not None and claim.wants_machine and claim.spec.expires_at and not snapshot.unsupported_spec:
-        yield Deadline(claim.spec.expires_at, describe_expiry(snapshot, claim, claim.spec.expires_at, settings))
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
     if status is DisplayStatus.DRAINING and drain_start and not snapshot.is_recorded_as_owners:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
@@ -376,28 +292,23 @@ def _actions(
 def _claim_actions(
     snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder, closed_schedule: ClosedSchedule | None
 ) -> Iterator[Action]:
-    slot, claim = snapshot.slot, snapshot.owning_claim
+    slot, stored = snapshot.slot, snapshot.stored_requests
     if snapshot.keep_off:
         yield commands.suggest("Allow claims again", "keep-off", slot.name, "--undo")
-    elif claim is not None and claim.wants_machine and why_stays_on(slot):
-        yield commands.suggest("Release the claim, which does not power the machine off", "unclaim", slot.name)
-    elif claim is not None and claim.wants_machine:
-        release = f"Release the claim, which powers off the machine{power_off_caveat(slot)}, unless it is needed"
-        yield commands.suggest(release, "unclaim", slot.name)
-        if stored_need(claim) or source_of(claim) is SCHEDULE:
-            forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
-            risk = ", which can lose data" if forces else ", which interrupts its pods"
-            risk = ", as soon as no pod mounts its share" if slot.spec.probe else risk
-            yield commands.suggest(f"Power it off although it is needed{risk}", "keep-off", slot.name)
-    elif ShedClaim.read(slot):
-        yield commands.suggest("Leave the machine off after the power cut", "unclaim", slot.name)
-    elif (cut := find_power_cut(snapshot.group)) and cut.forbids_claims:
+    elif closed_schedule is not None and closed_schedule.kill_switch:
+        yield Action("To allow claims again, set spec.killSwitch of the ScheduledMachine to false", None)
+    elif why_claim_rejected(slot, snapshot.group):
         yield commands.suggest("Show what the pool is waiting for", "ups", "status")
-    elif find_claim_to_renew(slot, snapshot.claims):
-        yield commands.suggest("Try again now", "claim", slot.name, *(["--force"] if closed_schedule else []))
-        yield commands.suggest("Stop requesting the machine", "unclaim", slot.name)
-    else:
-        yield _claim_action(snapshot, status, commands, closed_schedule)
+    elif not (stored.on and snapshot.live_claim):
+        is_off = status in {DisplayStatus.OFF, DisplayStatus.UNKNOWN}
+        yield commands.suggest("Power the machine on" if is_off else "Keep the machine on", "claim", slot.name)
+    if stored.is_releasable:
+        yield commands.suggest("Release the machine", "unclaim", slot.name)
+    if snapshot.live_claim and not (snapshot.keep_off or why_stays_on(slot)):
+        forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
+        risk = ", which can lose data" if forces else ", which interrupts its pods"
+        risk = ", as soon as no pod mounts its share" if slot.spec.probe else risk
+        yield commands.suggest(f"Power it off although it is requested{risk}", "keep-off", slot.name)
 
 
 def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder) -> Iterator[Action]:
@@ -429,25 +340,6 @@ def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: Com
 
 def _is_job_stuck(snapshot: SlotSnapshot) -> bool:
     return any(entry.reason == events.JOB_CANNOT_START for entry in _abnormal_conditions(snapshot))
-
-
-def _claim_action(
-    snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder, closed_schedule: ClosedSchedule | None
-) -> Action:
-    if closed_schedule is not None and closed_schedule.kill_switch:
-        return Action("To allow claims again, set spec.killSwitch of the ScheduledMachine to false", None)
-    claim = snapshot.owning_claim
-    if status in {DisplayStatus.OFF, DisplayStatus.UNKNOWN}:
-        description = "Power the machine on"
-    elif status is DisplayStatus.KEPT_ON and (claim is None or (snapshot.slot.spec.probe and not claim.active)):
-        description = "Keep the machine on"
-    elif TakeBack(snapshot.slot, snapshot.claims).allows(MANUAL):
-        description = "Cancel the shutdown and keep the machine on"
-    else:
-        description = "Claim the machine again after it has been powered off"
-    if closed_schedule is None:
-        return commands.suggest(description, "claim", snapshot.slot.name)
-    return commands.suggest(f"{description}, despite its schedule", "claim", snapshot.slot.name, "--force")
 
 
 def _abnormal_conditions(snapshot: SlotSnapshot) -> list[Condition]:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import DisplayStatus, UpsState
+from homelab_api.v2alpha1 import DisplayStatus
 from homelab_autoscaler.lifecycle.events import POWERED_ON_MANUALLY
 from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.standalone import LEFT_ON, why_left_on
 from homelab_autoscaler.views.models import Action
-from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
+from homelab_autoscaler.views.power_off import power_off_caveat, why_stays_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -18,27 +18,21 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.text import CommandBuilder
 
 
-def next_steps(snapshot: SlotSnapshot, end_of_claim: str) -> dict[DisplayStatus, str]:
+def next_steps(snapshot: SlotSnapshot) -> dict[DisplayStatus, str]:
     """Return what happens next in the statuses in which a standalone machine differs from a node."""
-    slot = snapshot.slot
-    steps, outcome = {}, describe_power_off(slot, force=snapshot.overrides_use)
+    steps = {}
+    if snapshot.slot.spec.probe:
+        limit = "" if snapshot.is_running else " before its claim fails"
+        steps = {
+            DisplayStatus.NOT_READY: (
+                f"It becomes Ready again if its probes succeed{limit}. A failed probe never causes a power-off."
+            ),
+            DisplayStatus.UNKNOWN: "Its power state stays unknown until it responds to its probe.",
+        }
     if why_left_on(snapshot):
-        who = "The operator never" if why_stays_on(slot) else "Only a user or a power cut"
-        steps[DisplayStatus.READY] = f"{end_of_claim} {who} powers it off, because {why_stays_on(slot, by_user=False)}."
+        who = "The operator never" if why_stays_on(snapshot.slot) else "Only a user or a power cut"
         steps[DisplayStatus.KEPT_ON] = f"{who} powers it off."  # The summary has the reason.
-    if slot.spec.probe is None:
-        return steps
-    if not (snapshot.power_cut and snapshot.power_cut.state is UpsState.RECOVERING):
-        steps.setdefault(DisplayStatus.KEPT_ON, f"Once nothing else keeps it on, it is {outcome}.")
-    recovers = (
-        f"It becomes Ready again if its probes succeed{'' if snapshot.is_running else ' before its claim fails'}."
-    )
-    return {
-        DisplayStatus.READY: f"{end_of_claim} Without a claim, it is {outcome}.",
-        DisplayStatus.NOT_READY: f"{recovers} A failed probe never causes a power-off.",
-        DisplayStatus.UNKNOWN: "Its power state stays unknown until it responds to its probe.",
-        **steps,
-    }
+    return steps
 
 
 def actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder) -> Iterator[Action]:
