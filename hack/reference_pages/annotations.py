@@ -73,7 +73,8 @@ def _record_section(record: type[Record]) -> str:
 
 def _field_rows(cls: type, prefix: str) -> Iterator[str]:
     """Yield a table row for each JSON key, including nested ones."""
-    docstrings, hints = member_docstrings(cls), get_type_hints(cls)
+    bases, hints = filter(dataclasses.is_dataclass, reversed(cls.__mro__)), get_type_hints(cls)
+    docstrings = {name: text for base in bases for name, text in member_docstrings(base).items()}
     for field in dataclasses.fields(cls):
         key, hint = prefix + to_camel(field.name), hints[field.name]
         types = [entry for entry in (hint, *get_args(hint)) if isinstance(entry, type)]
