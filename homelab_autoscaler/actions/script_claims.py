@@ -37,6 +37,7 @@ class ScriptRequest:
     def __init__(self, actor: Actor, slot: Node) -> None:
         self._actor, self._slot, self._id = actor, slot, secrets.token_hex(4)
         self._until: datetime | None = None
+        self._has_finished = False
 
     def renew(self) -> Node:
         """Create the request, or renew it if that is due. Call this every few seconds. Return the slot.
@@ -62,26 +63,28 @@ class ScriptRequest:
             ended = {ENDED_SCRIPTS: UserRequest(self._now() + _LINGER)} if self._id in record.scripts else {}
             return replace(record, scripts=others | ended)
 
+        self._has_finished = True  # Another thread may be renewing. Its write then conflicts with this one.
         if self._until is not None:
             change_requests(self._actor, self._slot, end)
 
     def _renewed(self, slot: Node, record: StoredRequests) -> StoredRequests:
         self._check_readable(slot)
         now, own = self._now(), record.scripts.get(self._id)
+        if self._has_finished:
+            raise ActionError("the command has ended")
         if own is not None and own.until is not None and own.until > now + EXPIRY - _RENEW_AFTER:
             return record
+        running = {key: script for key, script in record.scripts.items() if key != ENDED_SCRIPTS}
         if own is None:
             if rejection := why_kept_off(slot, now):
                 raise ActionError(rejection)
             if self._until is not None and now < self._until and not record.has_requests:
                 self._until = now + EXPIRY
                 raise ActionError("a user has deleted its claim")
-            if len(record.scripts) >= MAX_SCRIPTS:
+            if len(running) >= MAX_SCRIPTS:
                 raise ActionError(f"{slot.name} already has {MAX_SCRIPTS} commands. Wait until one of them has ended.")
             record = with_retry(slot, record)
-        return replace(
-            record, scripts=record.scripts | {self._id: UserRequest(now + EXPIRY, self._actor.recorded_name)}
-        )
+        return replace(record, scripts=running | {self._id: UserRequest(now + EXPIRY, self._actor.recorded_name)})
 
     def _check_readable(self, slot: Node) -> None:
         if problem := why_unreadable(slot):

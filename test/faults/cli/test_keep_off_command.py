@@ -7,7 +7,7 @@ from virtual.pending_pods import CAPACITY
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -22,7 +22,7 @@ def _machine(cluster):
 @pytest.mark.usefixtures("berlin_time_zone")
 def test_keep_off_is_shown_until_it_is_undone(cluster, cli):
     assert "m is kept off until" in cli("keep-off", "--pool", "pool", "--for", "2h")
-    record = KeepOff.read(cluster.slot())
+    record = StoredRequests.read(cluster.slot()).off
     shown = f"kept off by {record.by} until Wed 04 Mar 12:00 CET"
     assert shown in cli("status", "-o", "wide")
     explanation = cli("explain", "m")

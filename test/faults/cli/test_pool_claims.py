@@ -12,7 +12,7 @@ from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as commands
 from homelab_autoscaler.cli.commands.claim import claim, unclaim
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -38,14 +38,15 @@ def add_machines(cluster, *names, **options):
 
 
 def requested(cluster):
-    return {entry.slot_name: entry.spec.request.call for entry in cluster.claims() if entry.wants_machine}
+    live = (entry for entry in cluster.claims() if entry.wants_machine)
+    return {entry.slot_name: {request.source for request in entry.status.requests} for entry in live}
 
 
 @pytest.mark.slow
 def test_pool_claim_reports_machines_that_it_cannot_claim_and_boots_the_others(cluster, capsys):
     cluster.apply_group("other")
     add_machines(cluster, "free", "kept", "reclaimed")
-    cluster.annotate(cluster.slot("kept"), {KeepOff.annotation: "{}"})
+    cluster.annotate(cluster.slot("kept"), StoredRequests(off=Off()).to_annotation())
     add_machines(cluster, "foreign", group="other")
     body = {"metadata": {"name": "reclaimed"}, "spec": {"slotRef": {"name": "reclaimed"}}}
     cluster.client.create_json(NodeReclaim, body, NAMESPACE)
@@ -53,7 +54,7 @@ def test_pool_claim_reports_machines_that_it_cannot_claim_and_boots_the_others(c
     with pytest.raises(CommandError, match=r"(?s)kept: it is kept off.*reclaimed: it is reclaimed"):
         claim(pool="pool", wait=True)
     assert "free is ready" in capsys.readouterr().out
-    assert requested(cluster) == {"free": Call.MANUAL}
+    assert requested(cluster) == {"free": {Call.MANUAL}}
     unclaim(pool="pool", wait=True)
     assert cluster.commands("free") == ["on", "off"]
 
@@ -68,9 +69,9 @@ def test_unclaim_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluste
     create_pending_pod(cluster.client, "job", NAMESPACE, nodeName="node-woken")
     cluster.run(5)
     before = requested(cluster)
-    claim(pool="pool", wait=True, force=True)
-    assert requested(cluster) == {"woken": Call.MANUAL, "scheduled": Call.MANUAL, "scaled": Call.INCREASE_SIZE}
+    claim(pool="pool", wait=True)
     cluster.run(5)
+    assert requested(cluster) == {name: sources | {Call.MANUAL} for name, sources in before.items()}
     unclaim(pool="pool", wait=True)
     cluster.run(30)
     assert requested(cluster) == before
@@ -78,42 +79,11 @@ def test_unclaim_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluste
     assert "job" in [pod.name for pod in cluster.pods() if not pod.deleting]
 
 
-@pytest.mark.parametrize("duration", ["2h", None])
-def test_users_own_claims_are_never_shortened_and_get_their_expiry_back(cluster, duration):
-    def expiries():
-        return {entry.slot_name: entry.spec.expires_at for entry in cluster.claims() if entry.wants_machine}
-
-    add_machines(cluster, "short", "long", "open", "later")
-    claim(["short"], duration="1h")
-    claim(["long"], duration="8h")
-    claim(["open"])
-    before = expiries()
-    claim(pool="pool", duration=duration)
-    during = expiries()
-    assert during["short"] == during["later"] != before["short"]
-    assert (during["long"], during["open"]) == (duration and before["long"], None)
-    claim(["later"])
-    unclaim(pool="pool")
-    assert expiries() == before | {"later": None}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("force", [False, True])
-def test_pool_claim_outlasts_a_window_only_with_force(cluster, capsys, force):
-    add_machines(cluster, "m")
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:02"}]})
-    cluster.run(30)
-    claim(pool="pool", force=force)
-    assert ("Use --force to keep it on" in capsys.readouterr().err) is not force
-    cluster.advance_to("09:03")
-    assert ("m" in requested(cluster)) is force
-
-
-def test_renewed_pool_claim_is_released(cluster):
+def test_pool_claim_is_released_after_a_failed_boot(cluster):
     add_machines(cluster, "m")
     cluster.set_power_script("on", "m", code=1, commands_sent=0)
     claim(pool="pool")
-    cluster.until("renewed", lambda: len(cluster.claims()) > 1, step=5)
+    cluster.until("claimed again", lambda: len(cluster.claims()) > 1, step=5)
     unclaim(pool="pool")
     cluster.set_power_script("on", "m", code=0, commands_sent=1)
     cluster.run(400)

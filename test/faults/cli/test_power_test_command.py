@@ -13,23 +13,24 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.doctor.devices import check_power_control
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.power.result import PowerResult
-from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeResult
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 pytestmark = pytest.mark.faults
 
 
-def ready_claim_calls(cluster):
-    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine and claim.phase == "ready"]
+def ready_sources(cluster):
+    ready = (claim for claim in cluster.claims() if claim.wants_machine and claim.phase == "ready")
+    return [request.source for claim in ready for request in claim.status.requests]
 
 
 def patch_metadata(cluster, kind, name, namespace="lab", **metadata):
@@ -45,7 +46,7 @@ def create_reclaim(cluster):
 def adopted_cluster(cluster):
     cluster.apply_group(adoptRunningMachines=True)
     cluster.add_machine(on=True, slot=redfish_slot_spec("m"))
-    cluster.until("adopted", lambda: ready_claim_calls(cluster))
+    cluster.until("adopted", lambda: ready_sources(cluster))
     return cluster
 
 
@@ -60,10 +61,9 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
         )
 
     run_power_test(adopted_cluster, on_sleep)
+    adopted_cluster.run(1)
     assert job_commands(adopted_cluster) == ["off", "on"]
-    assert ready_claim_calls(adopted_cluster) == ["Adopt"]
-    (summary,) = summarize_slots(read_pool_snapshot(adopted_cluster.client, "lab", adopted_cluster.clock))
-    assert summary.reason.startswith("powered on after a power test")
+    assert ready_sources(adopted_cluster) == ["Adopt"]
     assert not is_under_test(adopted_cluster)
     output = capsys.readouterr().out
     assert "spec.watts.idle of the slot to 61" in output
@@ -85,7 +85,7 @@ def test_interrupted_command_restores_machine_without_waiting_for_expiry(adopted
     with pytest.raises(KeyboardInterrupt):
         run_power_test(adopted_cluster, interrupt)
     adopted_cluster.until(
-        "ready again", lambda: ready_claim_calls(adopted_cluster) and not is_under_test(adopted_cluster), within=900
+        "ready again", lambda: ready_sources(adopted_cluster) and not is_under_test(adopted_cluster), within=900
     )
 
 
@@ -107,7 +107,7 @@ def test_operator_restores_power_state_when_cli_loses_connection(cluster, initia
     cluster.restart()
     cluster.until(
         "power state restored",
-        lambda: ready_claim_calls(cluster) if initial_power == "on" else is_off_and_idle(cluster),
+        lambda: ready_sources(cluster) if initial_power == "on" else is_off_and_idle(cluster),
         within=1200,
         step=10,
     )
@@ -121,7 +121,7 @@ def test_failed_probe_stops_the_test_before_the_drain(adopted_cluster):
     )
     with pytest.raises(CommandError, match="wrong password"):
         run_power_test(adopted_cluster)
-    assert ready_claim_calls(adopted_cluster) == ["Adopt"]
+    assert ready_sources(adopted_cluster) == ["Adopt"]
     assert not is_under_test(adopted_cluster)
 
 
@@ -137,11 +137,7 @@ def test_reclaim_aborts_power_cycle_test(adopted_cluster):
         run_power_test(adopted_cluster, lambda: create_reclaim(adopted_cluster))
     adopted_cluster.run(60)
     assert not is_under_test(adopted_cluster)
-    assert [
-        claim
-        for claim in adopted_cluster.claims()
-        if names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
-    ] == []
+    assert not any(claim.wants_machine for claim in adopted_cluster.claims())
 
 
 def _add_blocking_pdb(cluster):
@@ -192,31 +188,8 @@ def test_invalid_power_test_annotation_does_not_block_scale_up(cluster, text):
     assert cluster.increase_size()
 
 
-def test_claim_is_not_created_from_a_slot_that_was_read_before_a_pause(cluster):
-    """The user's computer can suspend between the read of the slot and the creation of the claim."""
-    cluster.add_machine()
-    cluster.run(1)
-
-    def delete_slot_during_pause(method, target, _body):
-        if method == "GET" and "/groups/" in target:
-            cluster.client.transport.before = lambda *_: None
-            cluster.client.delete(Node, "m", "lab")
-            cluster.run(60)
-
-    def after_annotation(method, _target, body):
-        if method == "PATCH" and b"until" in body:
-            cluster.client.transport.before = delete_slot_during_pause
-
-    cluster.client.transport.after = after_annotation
-    with pytest.raises((CommandError, NotFoundError)):
-        run_power_test(cluster)
-    assert not [write for write in cluster.writes() if write.resource == "nodeclaims"]
-
-
 def is_waiting_for_test(cluster):
-    return any(
-        awaits_power_test(claim) and claim.wants_machine and claim.phase == "ready" for claim in cluster.claims()
-    )
+    return StoredRequests.read(cluster.slot()).untested and "PowerTest" in ready_sources(cluster)
 
 
 def doctor_output(cluster):
@@ -234,7 +207,7 @@ def new_cluster(cluster):
     cluster.add_machine(on=True, create_slot=False)
     cluster.until("the node is registered", cluster.node)
     body = cluster.slot_body("m", **redfish_slot_spec("m"))
-    body["metadata"]["annotations"] = PowerTest(cluster.clock.now(), untested=True).to_annotation()
+    body["metadata"]["annotations"] = StoredRequests(untested=True).to_annotation()
     cluster.client.create_json(Node, body, "lab")
     cluster.until("claimed", lambda: is_waiting_for_test(cluster), within=30)
     return cluster
@@ -251,8 +224,9 @@ def test_new_machine_stays_on_until_its_test_passes(new_cluster):
     assert "power test m --yes" in doctor_output(cluster)
 
     run_power_test(cluster)
+    cluster.run(1)
 
-    assert (ready_claim_calls(cluster), job_commands(cluster)) == (["Adopt"], ["off", "on"])
+    assert (ready_sources(cluster), job_commands(cluster)) == (["Adopt"], ["off", "on"])
     cluster.run(1200)
     assert job_commands(cluster) == ["off", "on", "off"]
     assert "power test" not in doctor_output(cluster)
@@ -295,7 +269,7 @@ def test_passed_test_does_not_end_the_claim_of_a_user(new_cluster):
     new_cluster.run(30)
     run_power_test(new_cluster)
     new_cluster.run(900)
-    assert (ready_claim_calls(new_cluster), job_commands(new_cluster)) == (["Manual"], ["off", "on"])
+    assert (ready_sources(new_cluster)[0], job_commands(new_cluster)) == ("Manual", ["off", "on"])
 
 
 @pytest.mark.exhaustive

@@ -7,12 +7,8 @@ from virtual.cluster import NAMESPACE
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Call, NodeClaim
-from homelab_autoscaler.actions import claims, needs
-from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.demand.idle import stored_need
+from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
-from homelab_autoscaler.runtime import ForbiddenError
 
 pytestmark = pytest.mark.faults
 
@@ -38,7 +34,7 @@ def add_need(cluster, need):
 def assert_undisturbed(cluster, need, commands=("on",)):
     cluster.run(90)
     (claim,) = (entry for entry in cluster.claims() if entry.active)
-    assert claim.spec.request.call is (Call.SCHEDULE if need == "schedule" else Call.WAKE_ON_DEMAND)
+    assert {entry.source for entry in claim.status.requests} == {"Schedule" if need == "schedule" else "WakeOnDemand"}
     assert (claim.phase, claim.deleting, cluster.commands()) == ("ready", False, list(commands))
     assert not cluster.node().spec.unschedulable
     if need == "pod":
@@ -51,8 +47,8 @@ def test_backup_survives_claim_and_unclaim_and_the_machine_powers_off_after_it(c
     add_need(cluster, "pod")
     cli("claim", "m", "--wait")
     output = cli("unclaim", "m", "--wait")
-    assert "m stays on for pod lab/backup" in output
-    assert "m is taken over by pod lab/backup" in output
+    assert "m is released, and is still requested by: pod lab/backup" in output
+    assert output.endswith("m is still requested by pod lab/backup")
     assert_undisturbed(cluster, "pod")
     cluster.client.delete(Pod, "backup", NAMESPACE)
     cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=180)
@@ -75,18 +71,11 @@ def test_needed_machine_stays_on_however_often_it_is_unclaimed(cluster, cli, nee
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("need", ["pod", "schedule"])
-@pytest.mark.parametrize("way", ["force", "force afterwards", "kubectl"])
-def test_force_and_deletion_power_off_a_needed_machine(cluster, cli, need, way):
+@pytest.mark.parametrize("need", NEEDS)
+def test_force_powers_off_a_needed_machine(cluster, cli, need):
     add_machine(cluster)
-    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     add_need(cluster, need)
-    if way == "force afterwards":
-        cli("unclaim", "m")
-    if way == "kubectl":
-        cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-    else:
-        assert "stays on" not in cli("unclaim", "m", "--force")
+    assert cli("unclaim", "m", "--force", "--wait").endswith("m is off")
     cluster.run(120)
     assert cluster.commands() == ["on", "off"]
 
@@ -102,21 +91,6 @@ def test_claim_and_unclaim_while_the_operator_is_down_leave_a_needed_machine_on(
     cluster.run(10)
     cluster.start()
     assert_undisturbed(cluster, need)
-
-
-def test_caller_who_cannot_list_pods_is_not_promised_a_power_off(cluster, monkeypatch):
-    def deny(*_):
-        raise ForbiddenError("denied", status=403)
-
-    add_machine(cluster)
-    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    add_need(cluster, "pod")
-    monkeypatch.setattr(needs, "read_cluster_view", deny)
-    outcome = claims.release(Actor(cluster.client, cluster.clock), cluster.slot(), manual_only=True)
-    assert "unless a pod needs it" in outcome.summary
-    cluster.until("the new claim names the pod", lambda: any(map(stored_need, cluster.claims())), within=60)
-    outcome = claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
-    assert "stays on for pod lab/backup" in outcome.summary
 
 
 def restart_with_provider(cluster):
@@ -136,7 +110,8 @@ def add_autoscaled_machine(cluster, call=Call.MANUAL):
 
 def assert_left_to_autoscaler(cluster):
     cluster.run(90)
-    assert [entry.spec.request.call for entry in cluster.claims() if entry.active] == [Call.INCREASE_SIZE]
+    (claim,) = (entry for entry in cluster.claims() if entry.active)
+    assert [entry.source for entry in claim.status.requests] == [Call.INCREASE_SIZE]
     assert not cluster.node().spec.unschedulable
     assert not cluster.get(Pod, "backup").deleting
 
@@ -149,7 +124,7 @@ def test_unclaim_leaves_a_machine_with_pods_to_cluster_autoscaler(cluster, cli, 
     cluster.create_pod("backup")
     if restarts:
         restart_with_provider(cluster)
-    assert "stays on for pod lab/backup" in cli("unclaim", "m", "--wait")
+    assert "still requested by Cluster Autoscaler" in cli("unclaim", "m", "--wait")
     assert_left_to_autoscaler(cluster)
 
 
@@ -177,7 +152,7 @@ def test_unclaim_keeps_the_pods_of_a_machine_that_was_claimed_beyond_max_size(cl
     add_autoscaled_machine(cluster)
     cluster.apply_group(maxSize=0)
     cluster.create_pod("backup")
-    assert "stays on for pod lab/backup" in cli("unclaim", "m")
+    assert "unless it runs pods" in cli("unclaim", "m")
     assert_left_to_autoscaler(cluster)
 
 
@@ -188,9 +163,9 @@ def test_unclaim_waits_for_an_unusable_node_until_it_recovers_or_its_pods_end(cl
     cluster.create_pod("backup")
     cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False)
     cluster.run(15)
-    assert "stays on for pod lab/backup" in cli("unclaim", "m")
+    assert "unless it runs pods" in cli("unclaim", "m")
     cluster.run(60)
-    assert "pods still need the machine" in cluster.condition(cluster.slot(), "Waiting").message
+    assert not cluster.get(Pod, "backup").deleting
     if recovers:
         cluster.simulated_machine("m").kubelet.agent.set_ready(ready=True)
         assert_left_to_autoscaler(cluster)

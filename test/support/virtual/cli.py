@@ -13,7 +13,13 @@ from homelab_autoscaler.cli.app import app
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError
 
-_MODULES = {"unclaim": "claim", "keep-off": "claim", "return": "reclaim", "uninstall-check": "uninstall_check"}
+_MODULES = {
+    "unclaim": "claim",
+    "keep-off": "claim",
+    "return": "reclaim",
+    "unfreeze": "freeze",
+    "uninstall-check": "uninstall_check",
+}
 
 
 def open_virtual_cluster(cluster, _kubeconfig, _context, namespace=None, *_):
