@@ -77,8 +77,9 @@ def claim(actor: Actor, slot: Node, until: datetime | None, *, replaces_off: boo
     """
 
     def turn_on(current: Node, record: StoredRequests) -> StoredRequests:
-        if record.off and not replaces_off:
-            raise ActionError(f"cannot claim {slot.name}: it is {record.off.describe()}. Claim it by name instead.")
+        obstacle = f"it is {record.off.describe()}. Claim it by name instead" if record.off else why_unreadable(current)
+        if obstacle and not replaces_off:
+            raise ActionError(f"cannot claim {slot.name}: {obstacle}.")
         return with_retry(current, replace(record, on=On(until, actor.recorded_name), off=None))
 
     check_claimable(actor, slot)

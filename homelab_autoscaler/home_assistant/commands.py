@@ -16,8 +16,6 @@ from homelab_autoscaler.actions import claims, freezes, reclaims
 from homelab_autoscaler.actions.base import Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.lookup import list_slot_schedules
-from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.home_assistant.devices import (
     MAX_KEEP_OFF_HOURS,
     MAX_STATE_LENGTH,
@@ -121,7 +119,8 @@ class CommandRunner:
             log.warning("command not done", reason=str(error))
             verdict, detail = ("Failed", _UNKNOWN_RESULT) if _may_have_written(error) else ("Rejected", str(error))
         else:
-            verdict, detail = "Done", "; ".join(line.rstrip(".") for line in (*outcome.warnings, *outcome.messages))
+            lines = (*outcome.warnings, *([outcome.summary] if outcome.summary else outcome.messages))
+            verdict, detail = "Done", "; ".join(line.rstrip(".") for line in lines)
             log.info("command done", result=detail)
         return sanitize_message(f"{verdict} ({SWITCH_NAMES[command.switch]}): {detail}", MAX_STATE_LENGTH)
 
@@ -147,23 +146,18 @@ class CommandRunner:
         if duration is None and turn_on == (find_keep_off(slot, now) is not None):
             return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a keep-off.
         if turn_on:
-            return keep_offs.keep_off(self.actor, slot, now + duration if duration else None)
-        return keep_offs.undo_keep_off(self.actor, slot)
+            return claims.keep_off(self.actor, slot, now + duration if duration else None)
+        return claims.undo_keep_off(self.actor, slot)
 
     def _keep_on(self, slot: Node, *, turn_on: bool) -> Outcome:
         # An action on an area also reaches this switch, and must not end a keep-off as `claim` does.
         if turn_on and (record := find_keep_off(slot, self.actor.clock.now())):
             raise ActionError(f"{slot.name} is {record.describe()}. Turn off the switch Keep off first")
-        slot_claims = list_claims_for_slots(self.actor.client, slot.namespace, {slot.name})
-        if turn_on != is_kept_on(slot, slot_claims, self.actor.clock.now()):
-            if turn_on:
-                return claims.claim(self.actor, slot, None)
-            return claims.release(self.actor, slot, manual_only=True)
-        if not turn_on and (other := next((claim for claim in slot_claims if claim.wants_machine), None)):
-            raise ActionError(
-                f"{slot.name} is requested by {describe_requester(other)}, and the switch releases only a manual claim"
-            )
-        return Outcome([_UNCHANGED])
+        if turn_on == is_kept_on(slot, self.actor.clock.now()):
+            return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a request.
+        if turn_on:
+            return claims.claim(self.actor, slot, None, replaces_off=False)
+        return claims.release(self.actor, slot, only_on=True)
 
     def _reclaim(self, slot: Node, *, turn_on: bool) -> Outcome:
         existing = reclaims.find_reclaim(self.actor.client, slot)

@@ -13,22 +13,21 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, NodeReclaim, SlotCondition
 from homelab_autoscaler.actions.claims import MAX_CLAIM_DURATION
-from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
-from homelab_autoscaler.slot.requests import Off, find_keep_off
+from homelab_autoscaler.slot.requests import Off, StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.pool import PoolReporter
+from homelab_autoscaler.views.requests import request_reports
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
     from datetime import datetime
 
-    from homelab_api.v2alpha1 import NodeClaimSpec
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.machine import MachineObjects
-    from homelab_autoscaler.views.models import GroupReport, MachineReport
+    from homelab_autoscaler.views.models import GroupReport, MachineReport, RequestReport
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 WATCHED_KINDS: Final = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine)
@@ -56,12 +55,14 @@ class HomeAssistantDevice:
         sensors: The value of each sensor, or None if it is unknown.
         switches: The position of each switch that the device has.
         keep_off_hours: For how many more hours the machine is kept off, rounded up. None if there is no end.
+        requests: All requests for a machine, including those that are overruled.
     """
 
     target: Node | Group
     sensors: Mapping[str, str | float | None]
     switches: Mapping[Switch, bool]
     keep_off_hours: int | None = 0
+    requests: Sequence[RequestReport] = ()
 
     @property
     def id(self) -> str:
@@ -98,17 +99,20 @@ class DeviceReader:
         """Return a machine's device. `report` is None after an unexpected error, which must not remove the device."""
         slot = machine.slot
         keep_off = find_keep_off(slot, machine.at)
-        switches = {Switch.KEEP_ON: is_kept_on(slot, machine.claims, machine.at), Switch.KEEP_OFF: keep_off is not None}
+        switches = {Switch.KEEP_ON: is_kept_on(slot, machine.at), Switch.KEEP_OFF: keep_off is not None}
         if is_reclaimable(slot, machine.schedules):
             switches[Switch.RECLAIM] = machine.reclaim is not None and not machine.reclaim.deleting
         sensors = {
             "running": _is_running(report) if report else None,
             "status": report.status if report else None,
             "reason": sanitize_message(report.message, MAX_STATE_LENGTH) if report else None,
+            "requests": sum(not request.overruled_by for request in slot.status.requests),
             "power": report.energy.watts if report else None,
             "energy": self._highest_total(slot, report.energy.kwh_total if report else None),
         }
-        return HomeAssistantDevice(slot, sensors, self._offered(switches), _hours_left(keep_off, machine.at))
+        return HomeAssistantDevice(
+            slot, sensors, self._offered(switches), _hours_left(keep_off, machine.at), request_reports(slot)
+        )
 
     def _pool(self, group: Group, report: GroupReport, now: datetime) -> HomeAssistantDevice:
         freeze = find_user_freeze(group, now)
@@ -148,18 +152,10 @@ def _hours_left(keep_off: Off | None, now: datetime) -> int | None:
     return hours if hours is not None and hours <= MAX_KEEP_OFF_HOURS else None
 
 
-def is_kept_on(slot: Node, claims: Sequence[NodeClaim], now: datetime) -> bool:
-    """Return whether a user requests the machine. A claim that the operator will renew or restore counts too."""
-    shed = ShedClaim.read(slot)
-    return (
-        any(claim.wants_machine and source_of(claim) is MANUAL and not _is_over(claim.spec, now) for claim in claims)
-        or find_claim_to_renew(slot, claims) is not None
-        or (shed is not None and shed.call is MANUAL.call and not _is_over(shed, now))
-    )
-
-
-def _is_over(request: NodeClaimSpec | ShedClaim, now: datetime) -> bool:
-    return request.expires_at is not None and request.expires_at <= now
+def is_kept_on(slot: Node, now: datetime) -> bool:
+    """Return whether the user's setting is *on*, even if something overrules it."""
+    on = StoredRequests.read(slot).on
+    return on is not None and not on.is_over(now)
 
 
 def find_user_freeze(group: Group, now: datetime) -> Freeze | None:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import DisplayStatus, Node
 from homelab_autoscaler import package_version
 from homelab_autoscaler.home_assistant.devices import MAX_KEEP_OFF_HOURS, Switch
+from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.power_off import is_wake_only
 
 if TYPE_CHECKING:
@@ -63,6 +64,11 @@ _SENSORS: Final[dict[str, JsonObject]] = {
     },
     "status": {"name": "Status", "icon": "mdi:server", "device_class": "enum", "options": list(DisplayStatus)},
     "reason": {"name": "Reason", "icon": "mdi:information-outline"},
+    "requests": {
+        "name": "Requests",
+        "icon": "mdi:format-list-bulleted",
+        "json_attributes_template": "{{ {'requests': value_json.request_list} | tojson }}",
+    },
     "power": {"name": "Power", "device_class": "power", "state_class": "measurement", "unit_of_measurement": "W"},
     "energy": {
         "name": "Energy",
@@ -140,8 +146,8 @@ def device_messages(
     # A switch that is being removed still reads its key.
     positions: dict[str, str | None] = dict.fromkeys(Switch)
     positions |= {switch: ON if is_on else OFF for switch, is_on in device.switches.items()}
-    state = {**device.sensors, **positions, "last_command": last_command or {"result": None, "at": None}}
-    state[_KEEP_OFF_HOURS] = device.keep_off_hours
+    state: JsonObject = {**device.sensors, **positions, "last_command": last_command or {"result": None, "at": None}}
+    state |= {_KEEP_OFF_HOURS: device.keep_off_hours, "request_list": [to_json(entry) for entry in device.requests]}
     return {topics.state(device.id): json.dumps(state), topics.config(device.id): json.dumps(_config(topics, device))}
 
 
@@ -155,6 +161,8 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
         return {"platform": platform, "unique_id": f"{identifier}/{key}", "value_template": template, **options}
 
     components = {key: entity("sensor", key, _SENSORS[key]) for key in device.sensors}
+    if is_machine:
+        components["requests"]["json_attributes_topic"] = topics.state(device.id)
     # A component that has only a platform removes its entity. Leaving the component out would keep the entity.
     components |= {key: {"platform": "switch"} for key in (*Switch, *_REPLACED_KEYS.values())}
     components["last_command"] = {"platform": "sensor"}

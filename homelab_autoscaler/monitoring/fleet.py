@@ -25,7 +25,7 @@ from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
-from homelab_autoscaler.views.ups import ups_report
+from homelab_autoscaler.views.ups import is_shed, ups_report
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -270,6 +270,7 @@ def _pool_metrics(fleet: FleetSnapshot) -> Iterator[Metric]:
 
 
 def _ups_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
+    groups = {(group.namespace, group.name): group for group in fleet.groups}
     reports = [(fleet.label.for_group(group), ups) for group in fleet.groups if (ups := ups_report(group))]
     yield _gauge(
         "group_ups_state",
@@ -291,9 +292,9 @@ def _ups_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterator
     )
     yield _gauge(
         "slot_shed",
-        "1 for each machine whose shed claim is created again after a power cut",
+        "1 for each machine with a stored request that a power cut overrules, and that counts again afterwards",
         ("group", "slot"),
-        ((slot_labels, 1) for slot_labels, slot in slots if any(entry.overruled_by for entry in slot.status.requests)),
+        ((slot_labels, 1) for slot_labels, slot in slots if is_shed(slot, groups.get((slot.namespace, slot.group)))),
     )
 
 

@@ -28,13 +28,14 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_type
-from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
-from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.requests import find_keep_off
 from homelab_autoscaler.util.time_zones import format_in_zone
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.requests import describe_request
+from homelab_autoscaler.views.ups import is_shed
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -118,7 +119,7 @@ def summarize_slot(
     reason = _blocking_reason(machine) or _status_reason(machine, slot_schedules)
     if claim is None:  # A condition such as Exhausted must not hide that the operator keeps trying.
         reason = next((entry.message for entry in slot.status.conditions if entry.reason == STILL_REQUESTED), reason)
-    idle, shed = idle_report(claim, machine.group), claim is None and is_shed(machine)
+    idle, shed = idle_report(claim, machine.group), claim is None and is_shed(slot, machine.group)
     has_read = machine.has_read(NodeClaim, CoreNode)
     maintenance = maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None
     backoff_until = max(backoff_ends(slot, machine.at).values(), default=None)
@@ -182,9 +183,7 @@ def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> st
         case DisplayStatus.BOOTING | DisplayStatus.NOT_READY:
             return _describe_unfinished_job(machine) or _not_ready_reason(machine)
         case DisplayStatus.READY:
-            return (
-                "" if machine.pod_count is None else f"{machine.pod_count} pod{'' if machine.pod_count == 1 else 's'}"
-            )
+            return {None: "", 1: "1 pod"}.get(machine.pod_count, f"{machine.pod_count} pods")
         case DisplayStatus.DRAINING:
             return "evicting pods" + (f", {machine.pod_count} left" if machine.pod_count else "")
         case DisplayStatus.POWERING_OFF:
@@ -258,8 +257,3 @@ def with_reported_heartbeat(snapshot: SlotSnapshot) -> SlotSnapshot:
     observed = find_condition(snapshot.slot.status.conditions, SlotCondition.OBSERVED)
     is_alive = snapshot.node and observed and observed.reason == wording.POWER_REASONS[wording.KnownPower.NOT_READY]
     return replace(snapshot, heartbeat=Heartbeat.ALIVE if is_alive else Heartbeat.UNKNOWN)
-
-
-def is_shed(machine: MachineObjects) -> bool:
-    """Return whether a power cut overrules a stored request, which counts again afterwards."""
-    return bool(why_claim_rejected(machine.slot, machine.group)) and StoredRequests.read(machine.slot).has_requests

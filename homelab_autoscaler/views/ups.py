@@ -6,13 +6,14 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import GroupCondition, UpsState, UpsStatus
-from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.ups.state import resumes_at, sheds_at
 from homelab_autoscaler.views.models import Deadline, Line, UpsReport
 from homelab_autoscaler.views.text import sentence
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import Group
+    from homelab_api.v2alpha1 import Group, Node
 
 _SUMMARIES: Final = {
     UpsState.UNKNOWN: "state unknown",
@@ -56,3 +57,8 @@ def ups_report(group: Group | None) -> UpsReport | None:
             Line(entry.type, sentence(sanitize_message(entry.message or entry.reason))) for entry in warnings
         ),
     )
+
+
+def is_shed(slot: Node, group: Group | None) -> bool:
+    """Return whether a power cut overrules a stored request, which counts again afterwards."""
+    return bool(why_claim_rejected(slot, group)) and StoredRequests.read(slot).has_requests

@@ -13,21 +13,20 @@ from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
-from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.actions.access import Access, required_access
+from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.actions.access import Access, Action, required_access
 from homelab_autoscaler.install.permissions import WEB_ACCOUNT, WEB_ACCOUNT_PERMISSIONS, WEB_TOKEN_SECONDS
-from homelab_autoscaler.install.policies.users import FORCE, RECLAIM
+from homelab_autoscaler.install.policies.users import RECLAIM
 from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
 from homelab_autoscaler.web.auth.tokens import ClusterUser
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
-    from homelab_autoscaler.actions.access import Action
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.runtime.client.request import RequestInfo
     from homelab_autoscaler.web.auth.tokens import ClusterAccess
 
-_ANNOTATIONS_WITHOUT_FORCE: Final = frozenset({names.ANNOTATION_CREATE_ID, names.ANNOTATION_END_REASON})
 _GRANTED: Final = frozenset(
     (verb, permission.group, permission.resource) for permission in WEB_ACCOUNT_PERMISSIONS for verb in permission.verbs
 )
@@ -71,15 +70,23 @@ def _needed_access(client: Client, request: RequestInfo, body: Any) -> list[tupl
     needed: list[tuple[Access, ...]] = [(replace(named, name="") if request.verb == "create" else named,)]
     if request.is_read:
         return needed
-    annotations = set(body.get("metadata", {}).get("annotations") or ())
-    if request.kind is NodeClaim and annotations - _ANNOTATIONS_WITHOUT_FORCE:
-        needed.append((replace(named, verb=FORCE),))
+    annotations = body.get("metadata", {}).get("annotations") or {}
+    if request.kind is Node and _changes_off(client.get(Node, request.name, request.namespace), body):
+        needed.append((replace(named, verb=Action.KEEP_OFF), replace(named, verb="update")))
     elif request.kind is NodeReclaim:
         needed.append((replace(named, verb=RECLAIM),) if request.verb == "create" else _may_return(named, request.name))
-    elif request.kind is ScheduledMachine and ("spec" in body or annotations - {ANNOTATION_OVERRIDE}):
+    elif request.kind is ScheduledMachine and ("spec" in body or annotations.keys() - {ANNOTATION_OVERRIDE}):
         slot = client.get(ScheduledMachine, request.name, request.namespace).spec.slot_ref
         needed.append(_may_return(named, slot.name) if slot else _may_return(named, request.name)[:1])
     return needed
+
+
+def _changes_off(slot: Node, patch: JsonObject) -> bool:
+    """Return whether a patch may set, change or clear *off*. A patch for another version of the slot would conflict."""
+    metadata = patch.get("metadata", {})
+    new = StoredRequests.parse(metadata.get("annotations", {}).get(StoredRequests.annotation) or "{}")
+    is_known = "resourceVersion" in metadata and not why_unreadable(slot)
+    return new is None or not is_known or new.off != StoredRequests.read(slot).off
 
 
 def _may_return(request: Access, name: str) -> tuple[Access, Access]:

@@ -123,7 +123,7 @@ class ClaimBody(_TimedBody):
     """Without `for` and `until`, the machine stays on until it is released."""
 
     force: bool = False
-    """Claim the machine even outside the windows of its schedule."""
+    """Has no effect. A user's request always counts outside the windows of a schedule."""
 
 
 class KeepOffBody(_TimedBody):

@@ -11,7 +11,7 @@ from homelab_autoscaler.util.time_zones import zone_names, zone_or_utc
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.web.auth import csrf_field
 from homelab_autoscaler.web.controls.bodies import MAX_REASON_LENGTH
-from homelab_autoscaler.web.controls.menus import action_url, implied_fields
+from homelab_autoscaler.web.controls.menus import action_url
 from homelab_autoscaler.web.controls.table import KEEP_OFF
 from homelab_autoscaler.web.layout import Notice, Page, redirect_with_notice
 from homelab_autoscaler.web.rendering import machine_url, render
@@ -57,8 +57,6 @@ def _request_body(sent: dict[str, str]) -> dict[str, object]:
     body.setdefault("revision", "")  # Unlike a program, a form must always say which state it showed.
     if body.pop("no_end", None):
         body.pop("until", None)
-    if body.get("force") == "true":
-        body["force"] = True
     return body
 
 
@@ -73,12 +71,10 @@ def _form_page(
     preview = runner.preview(call)
     target, control = preview.target, call.control
     zone = sent["timeZone"] if sent.get("timeZone") in zone_names() else target.zone
-    query = implied_fields(target, preview.offer) | {"back": request.query.get("back", "")}
-    may_keep_off = preview.warning and call.user.may(KEEP_OFF.action, target.obj)
+    query = {"revision": target.revision, "back": request.query.get("back", "")}
     form = {
         "url": action_url(control, call.namespace, call.name, query),
         "cancel_url": _back_url(call, request),
-        "keep_off_url": may_keep_off and action_url(KEEP_OFF, call.namespace, call.name, {"back": query["back"]}),
         "has_optional_end": control is KEEP_OFF,
         "fields": control.body.field_names(),
         "sent": sent,

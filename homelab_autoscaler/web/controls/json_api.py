@@ -38,8 +38,8 @@ class ActionPreview(JsonView):
 
 async def preview_action(runner: ActionRunner, call: ActionCall, _: web.Request) -> ActionPreview:
     """Return what the action would do. Raises RequestError."""
-    target, offer, pods, warning = await asyncio.to_thread(runner.preview, call)
-    return ActionPreview(effect=f"{offer.effect} {warning}".rstrip(), pods=pods, revision=target.revision)
+    target, offer, pods = await asyncio.to_thread(runner.preview, call)
+    return ActionPreview(effect=offer.effect, pods=pods, revision=target.revision)
 
 
 async def post_action(runner: ActionRunner, call: ActionCall, request: web.Request) -> ActionResult:

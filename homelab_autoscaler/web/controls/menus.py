@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote, urlencode
 
-from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.web.controls.table import CONTROLS, Control, Offer
 from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
@@ -92,28 +91,19 @@ def action_url(control: Control[Any, Any], namespace: str, name: str, query: dic
     return f"{DASHBOARD}{path}?{parameters}".rstrip("?")
 
 
-def implied_fields(target: Target, offer: Offer) -> dict[str, str]:
-    """Return the request fields that follow from the state that the user saw."""
-    return {"revision": target.revision, "force": "true" if offer.force else ""}
-
-
 def _offers(user: User, target: Target) -> Iterator[tuple[Control[Any, Any], Offer]]:
     for control in CONTROLS:
         if isinstance(target, control.target):
             offer = control.offer(target)
-            if not isinstance(offer, Offer) or not control.is_permitted(user, target):
-                continue
-            if not offer.force or user.may(Action.FORCE_CLAIM, target.obj):
+            if isinstance(offer, Offer) and control.is_permitted(user, target):
                 yield control, offer
 
 
 def _section(target: Target, control: Control[Any, Any], offer: Offer, back: str) -> Section:
-    obj, implied = target.obj, implied_fields(target, offer)
     entries = []
     for choice in offer.choices or control.choices:
         fields = None if offer.removes else choice.fields  # An action that removes pods always asks first.
-        query = {"back": back} if fields is None else {**fields, **implied, "back": back}
-        url = action_url(control, obj.namespace, obj.name, query)
+        query = {"back": back} if fields is None else {**fields, "revision": target.revision, "back": back}
+        url = action_url(control, target.obj.namespace, target.obj.name, query)
         entries.append(Entry(choice.label or offer.label, url, is_immediate=fields is not None))
-    title = f"{offer.label}, despite its schedule" if offer.force else offer.label
-    return Section(title if len(entries) > 1 else "", tuple(entries), control.subcommand)
+    return Section(offer.label if len(entries) > 1 else "", tuple(entries), control.subcommand)

@@ -69,12 +69,11 @@ class PodPreview(JsonView):
 
 
 class Preview(NamedTuple):
-    """What an action would do now. `pods` is None if it removes no pods. `warning` names a pod that would undo it."""
+    """What an action would do now. `pods` is None if it removes no pods."""
 
     target: Target
     offer: Offer
     pods: PodPreview | None
-    warning: str
 
 
 class _Result(NamedTuple):
@@ -97,10 +96,9 @@ class ActionRunner:
             with time_limit(self._source.clock, _TIME_LIMIT):
                 target = self._authorize(call, self._find(call))
                 offer = _require_offer(call, target)
-                stays_on = self._warn_of_need(call, offer)
                 slot = target.slot if isinstance(target, ScheduleTarget) else target.obj
-                removes_none = stays_on or (isinstance(slot, Node) and slot.spec.probe)
-                return Preview(target, offer, None if removes_none else self._preview_pods(call.user, offer), stays_on)
+                removes_none = isinstance(slot, Node) and slot.spec.probe
+                return Preview(target, offer, None if removes_none else self._preview_pods(call.user, offer))
         except _FAILURES as error:
             raise _as_request_error(error) from error
 
@@ -170,13 +168,6 @@ class ActionRunner:
             return PodPreview((), 0, "you may not list pods")
         names = tuple(name for name in pods.names if user.may_list_pods(name.partition("/")[0]))
         return PodPreview(names, len(pods.names) - len(names), pods.incomplete)
-
-    def _warn_of_need(self, call: ActionCall, offer: Offer) -> str:
-        need = offer.need(Actor(self._source.client, self._source.clock)) if offer.need else None
-        if need is None or not need.is_certain:
-            return ""
-        is_hidden = need.pod and not call.user.may_list_pods(need.pod.partition("/")[0])
-        return f"{call.name} stays on for {'a pod' if is_hidden else need.description}."
 
     def _record(self, call: ActionCall, target: Target | None, result: str, *, is_rejected: bool) -> None:
         user, action, recorder = call.user.name, call.control.action, self._source.recorder

@@ -11,12 +11,10 @@ from homelab_autoscaler.actions import claims, freezes, reclaims, schedules
 from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.actions.errors import InvalidInputError
 from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_to_evict
-from homelab_autoscaler.claim.sources import MANUAL, describe_requester, source_of
-from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
-from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
 from homelab_autoscaler.web.controls.bodies import (
     ActionBody,
@@ -58,8 +56,6 @@ class Offer(NamedTuple):
         label: A short imperative, such as "Power on".
         effect: What the action does, in sentences.
         removes: Lists the pods that the action removes. None if it removes none.
-        need: Finds what keeps the machine on despite the action.
-        force: The machine's schedule is closed, so the request must set `force`.
         is_primary: The menu is highlighted and has this label.
         choices: Replaces the action's entries in the menu. Empty keeps them.
     """
@@ -67,8 +63,6 @@ class Offer(NamedTuple):
     label: str
     effect: str
     removes: Callable[[Actor], AffectedPods] | None = None
-    need: Callable[[Actor], Need | None] | None = None
-    force: bool = False
     is_primary: bool = False
     choices: tuple[MenuChoice, ...] = ()
 
@@ -106,19 +100,14 @@ class Control(Generic[S, B]):
 
     def is_permitted(self, user: User, target: S) -> bool:
         """Return whether RBAC allows the user this action."""
-        actions = [self.action]
-        if self.action is Action.CLAIM and isinstance(target, MachineTarget):
-            # Changing the end of a claim is as powerful as releasing it.
-            actions += [Action.RELEASE] if target.is_claimed_by_user else []
-            actions += [Action.UNDO_KEEP_OFF] if target.keep_off else []
-        return all(user.may(action, target.obj) for action in actions)
+        replaces_off = self.action is Action.CLAIM and isinstance(target, MachineTarget) and target.keep_off
+        return user.may(self.action, target.obj) and (not replaces_off or user.may(Action.UNDO_KEEP_OFF, target.obj))
 
 
 _RECLAIMED: Final = (
     "The machine leaves the cluster immediately and the operator does not power it on or off until it is returned. "
     "Its pods are deleted with a grace period of one second, ignoring PodDisruptionBudgets."
 )
-_ENDS_WITH_WINDOW: Final = " The claim ends earlier if the window of the machine's schedule closes."
 _RETURNED: Final = "The machine can be claimed again."
 _NOT_RECLAIMED: Final = NotOffered("is not reclaimed")
 _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
@@ -133,66 +122,43 @@ def _describe_shutdown(slot: Node | None, *, by_user: bool = True) -> str:
 
 def _claim_obstacle(machine: MachineTarget) -> str:
     objects, slot = machine.objects, machine.obj
-    holder = TakeBack(slot, objects.claims).claim_blocking_users
-    cut = find_power_cut(objects.group)
     obstacles = (
         (not objects.has_read(NodeClaim), "has claims that cannot be read. Ask for permission to list NodeClaims"),
         (slot.deleting, "is being deleted"),
         (objects.reclaim is not None, "is reclaimed. Return it first"),
         (slot.status.display_status is DisplayStatus.UNMANAGED, "is not managed. Correct its slot first"),
-        (cut and cut.forbids_claims, "stays off during the power cut. Try again when its pool has resumed"),
+        (
+            why_claim_rejected(slot, objects.group),
+            "stays off during the power cut. Try again when its pool has resumed",
+        ),
         (machine.schedule and machine.schedule.state.kill_switch, "has a schedule whose spec.killSwitch is true"),
-        (holder and holder.deleting, "is shutting down. Try again when it is off"),
-        (holder, f"is already requested by {describe_requester(holder)}" if holder else ""),
     )
     return next((text for applies, text in obstacles if applies), "")
 
 
 def _offer_claim(machine: MachineTarget) -> Offer | NotOffered:
-    claim, schedule = machine.claim, machine.schedule
-    if schedule and schedule.obj.spec.allows_claims_outside_windows:
-        schedule = None  # It neither forbids nor ends a user's claim.
-    afterwards = describe_power_off(machine.obj, by_user=False)
-    # "Until released" replaces the claim of a manual power-on, so that case needs the checks of a new claim.
-    if claim and source_of(claim) is MANUAL and machine.objects.reclaim is None:
-        effect = f"The machine's claim gets a new end. After that, the machine is {afterwards}."
-        return Offer("Keep on", effect + (_ENDS_WITH_WINDOW if schedule and not ignores_schedule(claim) else ""))
     if obstacle := _claim_obstacle(machine):
         return NotOffered(obstacle)
     is_off = machine.obj.status.display_status in {None, DisplayStatus.OFF, DisplayStatus.UNKNOWN}
-    is_closed = schedule is not None and not schedule.state.is_open
-    effect = f"The machine stays on until its claim ends. Then it is {afterwards}."
-    effect += _ENDS_WITH_WINDOW if schedule and not is_closed else ""
-    effect += " It is no longer kept off." if machine.keep_off else ""
-    return Offer("Power on" if is_off else "Keep on", effect, force=is_closed, is_primary=is_off)
+    afterwards = describe_power_off(machine.obj, by_user=False)
+    effect = f"The machine stays on until this request ends. If no other request counts then, it is {afterwards}."
+    if setting := machine.keep_off or machine.stored.on:
+        effect += f" It is no longer {setting.describe()}."
+    return Offer("Power on" if is_off else "Keep on", effect, is_primary=is_off)
 
 
 def _claim(actor: Actor, _: User, machine: MachineTarget, body: ClaimBody) -> Outcome:
-    expires_at = body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION)
-    try:
-        return claims.claim(actor, machine.obj, expires_at, force=body.force)
-    except ClosedWindowError as error:
-        raise ClosedWindowError(f"{error} Extend the schedule, or set `force` to true.") from None
+    return claims.claim(actor, machine.obj, body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION))
 
 
 def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
-    slot, claim = machine.obj, machine.claim
-    if claim is not None:
-        effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, ends. {_describe_shutdown(slot)}"
-        if why_stays_on(slot):
-            return Offer("Release", effect)
-        others = ", a pod or another machine" if slot.spec.probe else ", wake on demand or Cluster Autoscaler"
-        effect += f" It stays on if its schedule{others} needs it."
-        return Offer(
-            "Power off (release)",
-            effect,
-            lambda actor: pods_to_evict(actor, slot),
-            lambda actor: find_need(actor, slot),
-        )
-    if ShedClaim.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
-        effect = "A power cut or a failed boot ended the machine's claim, and the operator plans to boot it again."
-        return Offer("Cancel the boot (release)", f"{effect} This cancels that boot.")
-    return NotOffered("has no claim to release")
+    slot = machine.obj
+    if machine.keep_off or not machine.stored.is_releasable:  # A release would also end the keep-off.
+        return NotOffered("has no request that a user can release")
+    effect = f"{_describe_shutdown(slot, by_user=False)} It stays on while another request counts."
+    if machine.claim is None or why_stays_on(slot, by_user=False):
+        return Offer("Release", "The user's request, or the machine's adoption, ends.")
+    return Offer("Power off (release)", effect, lambda actor: pods_to_evict(actor, slot))
 
 
 def _offer_keep_off(machine: MachineTarget) -> Offer | NotOffered:
@@ -210,7 +176,7 @@ def _offer_keep_off(machine: MachineTarget) -> Offer | NotOffered:
 
 
 def _keep_off(actor: Actor, _: User, machine: MachineTarget, body: KeepOffBody) -> Outcome:
-    return keep_offs.keep_off(actor, machine.obj, body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION))
+    return claims.keep_off(actor, machine.obj, body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION))
 
 
 def _offer_undo_keep_off(machine: MachineTarget) -> Offer | NotOffered:
@@ -353,7 +319,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     Control(
         Action.CLAIM,
         MachineTarget,
-        "Power a machine on, or change the end of a user's claim.",
+        "Keep a machine on. This replaces an earlier request of a user, and a keep-off.",
         ClaimBody,
         _offer_claim,
         _claim,
@@ -368,10 +334,10 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     Control(
         Action.RELEASE,
         MachineTarget,
-        "Release a machine's claim, which powers the machine off unless a pod or schedule needs it.",
+        "End a user's request or an adoption. The machine is powered off unless another request counts.",
         ActionBody,
         _offer_release,
-        lambda actor, _, machine, __: claims.release(actor, machine.claim or machine.obj),
+        lambda actor, _, machine, __: claims.release(actor, machine.obj),
         subcommand="unclaim",
     ),
     KEEP_OFF,
@@ -381,7 +347,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         "End the keep-off of a machine.",
         ActionBody,
         _offer_undo_keep_off,
-        lambda actor, _, machine, __: keep_offs.undo_keep_off(actor, machine.obj),
+        lambda actor, _, machine, __: claims.undo_keep_off(actor, machine.obj),
         _IMMEDIATELY,
     ),
     Control(

@@ -10,13 +10,12 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
 from homelab_autoscaler.schedule.window import is_window_open
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.requests import Off, find_keep_off
+from homelab_autoscaler.slot.requests import Off, StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import MachineObjects, find_machine
 from homelab_autoscaler.web.visibility import not_found
 
@@ -131,9 +130,13 @@ class MachineTarget:
 
     @property
     def claim(self) -> NodeClaim | None:
-        """The claim that requests the machine. During a handover, this is the new one."""
-        requesting = [claim for claim in self.objects.claims if claim.wants_machine]
-        return min(requesting, key=lambda claim: (source_of(claim).yields_to_users, claim.name), default=None)
+        """The live claim, or None."""
+        return next((claim for claim in self.objects.claims if claim.wants_machine), None)
+
+    @property
+    def stored(self) -> StoredRequests:
+        """The slot's stored requests."""
+        return StoredRequests.read(self.obj)
 
     @property
     def keep_off(self) -> Off | None:
@@ -141,17 +144,13 @@ class MachineTarget:
         return find_keep_off(self.obj, self.at)
 
     @property
-    def is_claimed_by_user(self) -> bool:
-        """Whether the action `claim` changes the end of a claim instead of creating one."""
-        return self.claim is not None and source_of(self.claim) in {MANUAL, MANUAL_POWER_ON}
-
-    @property
     def revision(self) -> str:
         """Changes whenever an action on the target would have a different effect."""
-        claim, reclaim = self.claim, self.objects.reclaim
+        claim, reclaim, stored = self.claim, self.objects.reclaim, self.stored
         return _digest(
             self.obj.uid,
-            claim and (claim.uid, claim.spec.expires_at),
+            claim and claim.uid,
+            (stored.on, stored.adopted, stored.untested),  # Running commands change their entries all the time.
             reclaim and (reclaim.uid, reclaim.deleting),
             self.keep_off,
         )
