@@ -23,6 +23,7 @@ from homelab_autoscaler.claim.sources import (
     IDLE_TIMEOUT_ENDED,
     WAKE_ON_DEMAND,
     has_idle_timeout_ended,
+    is_in_target,
 )
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import template_key, templates_of
@@ -205,15 +206,20 @@ def pod_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
         # A foreign cordon suggests that a machine is down for repairs, and no pod could use it anyway.
         wakes = idle.reason == NEEDED_BY_PODS and not (snapshot.node and has_lasting_cordon(snapshot.node))
         yield MachineRequest(WAKE_ON_DEMAND, f"pod {stored_needing_pod(claim)}", wakes=wakes)
-    elif idle and snapshot.group and idle.message.endswith(_describe_min_size(snapshot.group)):
-        yield min_size_request(snapshot.group)
+    elif request := find_min_size_request(inputs):
+        yield request
     else:
         until = release_due_at(claim, snapshot.group)
         yield MachineRequest(WAKE_ON_DEMAND, "the idle timeout", until, wakes=False, end="until the machine is idle")
 
 
-def _describe_min_size(group: Group) -> str:
-    return f"spec.minSize of pool {group.name} is {group.spec.min_size}"
+def find_min_size_request(inputs: RequestInput) -> MachineRequest | None:
+    """Return the request of `minSize` if the node's pool would be too small without it, otherwise None."""
+    slot, group = inputs.snapshot.slot, inputs.snapshot.group
+    if group is None or not group.spec.min_size or group.uses_cluster_autoscaler or inputs.snapshot.node is None:
+        return None
+    others = {claim.slot_name for claim in inputs.operator.pool_claims(slot) if is_in_target(claim)} - {slot.name}
+    return min_size_request(group) if len(others) < group.spec.min_size else None
 
 
 def plan_releases(
@@ -359,7 +365,7 @@ def _find_blockers(
     if node is not None and has_foreign_cordon(node) and now < (until := candidate.idle_since + _CORDON_TIMEOUT):
         yield f"node {name} is cordoned, so it is not released before {format_time(until)}", until
     if name and pool_size <= group.spec.min_size:
-        yield _describe_min_size(group), None
+        yield f"spec.minSize of pool {group.name} is {group.spec.min_size}", None
 
 
 def _frequent_boots(candidate: Candidate, settings: Settings, now: datetime) -> Iterator[tuple[str, datetime]]:

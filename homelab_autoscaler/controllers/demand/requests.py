@@ -6,9 +6,10 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, is_in_target, source_of
+from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.demand.mounts import WatchedMounts
-from homelab_autoscaler.demand.plan import WakePlanner, min_size_request
+from homelab_autoscaler.demand.idle import find_min_size_request
+from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
@@ -44,12 +45,9 @@ class PodRequests:
         was_woken = claim is not None and claim.active and source_of(claim) in {WAKE_ON_DEMAND, ROLLOUT}
         if group is None or not (group.spec.wake_on_demand or was_woken) or not _may_keep_on(inputs):
             return
-        if snapshot.node and snapshot.is_usable and not group.uses_cluster_autoscaler:
-            pool = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
-            if claim and claim.active and len(pool - {snapshot.slot.name}) < group.spec.min_size:
-                yield replace(min_size_request(group), is_polled=True)
-                return
-        if requester := (snapshot.node and self._find_requester(inputs)) or self._find_waiting_pod(inputs):
+        if claim and claim.active and snapshot.is_usable and (request := find_min_size_request(inputs)):
+            yield replace(request, is_polled=True)
+        elif requester := (snapshot.node and self._find_requester(inputs)) or self._find_waiting_pod(inputs):
             yield MachineRequest(WAKE_ON_DEMAND, requester, wakes=snapshot.live_claim is not None, is_polled=True)
 
     def _find_waiting_pod(self, inputs: RequestInput) -> str:

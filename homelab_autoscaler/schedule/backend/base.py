@@ -6,6 +6,8 @@ Each call is one idempotent step and never waits. A backend does not write the S
 values that the controller should store there.
 """
 
+# ruff: noqa: ARG002 - the default methods ignore their arguments
+
 from __future__ import annotations
 
 from dataclasses import dataclass, field
@@ -151,7 +153,8 @@ class ScheduleBackend(Protocol):
 
     `observed` is what `observe` returned for the ScheduledMachine in the same reconcile.
 
-    Every method raises ApiError if a request fails. The reconcile is then retried.
+    Every method raises ApiError if a request fails. The reconcile is then retried. From `reclaim` on, the methods do
+    nothing by default.
     """
 
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
@@ -171,7 +174,7 @@ class ScheduleBackend(Protocol):
 
         The reclaim request is stored in the status before the machine is removed.
         """
-        ...
+        return BackendResult()
 
     def record_reclaim_and_auto_return(
         self,
@@ -185,18 +188,17 @@ class ScheduleBackend(Protocol):
 
         `window_requests_machine` is True if the schedule would request the machine now if it were not reclaimed.
         """
-        ...
+        return BackendResult()
 
     def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
         """Keep new pods off the machine's node. This is called repeatedly during the grace period."""
-        ...
 
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
         """Start or continue removing the machine. The result is `done` when the backend has nothing left to remove."""
-        ...
+        return BackendResult()
 
     def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Remove the ScheduledMachine's annotations and taints from the objects that outlive it."""
-        ...
+        return BackendResult()

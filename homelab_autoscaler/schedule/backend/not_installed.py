@@ -6,7 +6,13 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
-from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine, stored_refs
+from homelab_autoscaler.schedule.backend.base import (
+    BackendResult,
+    MachineRefs,
+    ObservedMachine,
+    ScheduleBackend,
+    stored_refs,
+)
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -21,8 +27,8 @@ _MESSAGE: Final = (
 _NOT_INSTALLED: Final = BackendResult(done=False, error=_MESSAGE, reason=MachineReason.BACKEND_NOT_INSTALLED)
 
 
-class NotInstalledBackend:
-    """Reports BackendNotInstalled and changes nothing. Implements `ScheduleBackend`."""
+class NotInstalledBackend(ScheduleBackend):
+    """Reports BackendNotInstalled and changes nothing."""
 
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
         """Return the references from the status, so that they are not lost."""
@@ -40,38 +46,12 @@ class NotInstalledBackend:
 
     maintain = create  # Fails in the same way.
 
-    def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Do nothing. This backend never observes a reclaim request."""
-        del scheduled_machine, observed, now
-        return BackendResult()
-
-    def record_reclaim_and_auto_return(
-        self,
-        scheduled_machine: ScheduledMachine,
-        observed: ObservedMachine,
-        now: datetime,
-        *,
-        window_requests_machine: bool,
-    ) -> BackendResult:
-        """Do nothing."""
-        del scheduled_machine, observed, now, window_requests_machine
-        return BackendResult()
-
-    def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
-        """Do nothing, because there is no node."""
-        del scheduled_machine, observed
-
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
         """Fail if objects remain from when the component was installed, because this backend cannot delete them."""
         del scheduled_machine, removal, now
         return _NOT_INSTALLED if _has_objects(observed.refs) else BackendResult()
-
-    def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Do nothing."""
-        del scheduled_machine, observed, now
-        return BackendResult()
 
 
 def _has_objects(refs: MachineRefs) -> bool:

@@ -42,11 +42,10 @@ from homelab_autoscaler.schedule.backend.base import (
     BackendResult,
     MachineRefs,
     ObservedMachine,
-    RemovalRequest,
+    ScheduleBackend,
 )
 from homelab_autoscaler.schedule.slot_schedule import has_grace_period, is_started, outlasts_window
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
-from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 if TYPE_CHECKING:
@@ -71,8 +70,8 @@ _IGNORED_WHILE_ON: Final = frozenset({ObstacleKind.ON, ObstacleKind.SHUTDOWN_PEN
 """Obstacles that a schedule ignores while the machine is on, because the machine then needs no boot."""
 
 
-class SlotBackend:
-    """Provides machines by claiming slots. Implements `ScheduleBackend`.
+class SlotBackend(ScheduleBackend):
+    """Reports the state of a slot. The slot controller cordons and removes its machine.
 
     Args:
         validate_slot: Returns a condition that describes why a slot is invalid, or None if it is valid.
@@ -104,11 +103,6 @@ class SlotBackend:
         """Reset the count of automatic returns if a user has returned the machine after a reclaim."""
         del observed, now
         return BackendResult(reclaim=with_return_count_reset(scheduled_machine))
-
-    def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Do nothing. Reclaim requests for slots are handled through a NodeReclaim."""
-        del scheduled_machine, observed, now
-        return BackendResult()
 
     def record_reclaim_and_auto_return(
         self,
@@ -147,22 +141,6 @@ class SlotBackend:
         end_reclaim(self._deps.client, reclaim)
         return BackendResult(reclaim=status)
 
-    def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
-        """Do nothing. The slot controller cordons the node."""
-        del scheduled_machine, observed
-
-    def remove(
-        self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
-    ) -> BackendResult:
-        """Do nothing. The slot controller releases the claim once no request counts."""
-        del scheduled_machine, observed, removal, now
-        return BackendResult()
-
-    def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Do nothing. The schedule has changed no other object."""
-        del scheduled_machine, observed, now
-        return BackendResult()
-
     def _read_slot(self, scheduled_machine: ScheduledMachine) -> SlotSnapshot | None:
         assert scheduled_machine.spec.slot_ref is not None
         return self._deps.snapshots.read(scheduled_machine.namespace, scheduled_machine.spec.slot_ref.name)
@@ -185,18 +163,16 @@ def window_requests(states: ScheduleStateCache, inputs: RequestInput) -> Iterato
         return
     state, answer = states.get(schedule, now), schedule.status.spot_schedule
     decided = build_schedule_snapshot(schedule, state, _observe(schedule, snapshot, inputs.operator), now, answer)
-    is_unknown = decided.rule.action is ScheduleAction.REPORT_INVALID or state.awaits_first_answer
+    # The stored answer may be that of another schedule provider until the schedule controller has seen the spec.
+    is_outdated = answer is not None and schedule.status.observed_generation != schedule.metadata.generation
+    may_start = not (state.blocking_error or is_outdated or decided.must_wait_for_answer)
+    is_unknown = state.enabled and (state.calendar is None or state.awaits_first_answer)
     if decided.in_grace_period:
         yield MachineRequest(SCHEDULE, "grace period", decided.timestamps.grace_ends_at, wakes=False, is_polled=True)
-    elif (
-        state.enabled
-        and (is_unknown or decided.must_wait_for_answer or state.blocking_error)
-        and not (claim and state.is_open)
-    ):
-        if claim is not None and SCHEDULE in current_sources(claim) and is_started(claim):
-            yield MachineRequest(SCHEDULE, end="until the schedule can be evaluated")
-    elif state.is_open and schedule.spec.mode is not Mode.ON_DEMAND:
+    elif state.is_open and schedule.spec.mode is not Mode.ON_DEMAND and (claim or may_start):
         yield MachineRequest(SCHEDULE, until=state.change.at if state.change else None)
+    elif is_unknown and claim and is_started(claim) and SCHEDULE in current_sources(claim):
+        yield MachineRequest(SCHEDULE, end="until the schedule can be evaluated")
 
 
 def _observe(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operator: SourceState) -> ObservedMachine:
