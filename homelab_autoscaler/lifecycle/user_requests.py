@@ -52,7 +52,7 @@ def stored_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
 
 def updated_record(inputs: RequestInput) -> StoredRequests:
     """Return the record that the slot should have now."""
-    snapshot, record, claim = inputs.snapshot, inputs.snapshot.stored_requests, inputs.snapshot.live_claim
+    snapshot, record, claim = inputs.snapshot, inputs.snapshot.stored_requests, inputs.snapshot.owning_claim
     if snapshot.is_reclaimed and not snapshot.is_returning:
         record = replace(record, on=None, adopted=False)
     if record.untested and has_passed_test(snapshot.slot):
