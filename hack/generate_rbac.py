@@ -91,7 +91,7 @@ def rendered() -> dict[Path, str]:
             action_account_policy(WEB_ACCOUNT, InstallNamespaces(), overrides_schedules=True)
         ],
         CONFIG / "components" / "home-assistant" / "policy.yaml": [
-            action_account_policy(HOME_ASSISTANT_ACCOUNT, InstallNamespaces(), only_manual_claims=True)
+            action_account_policy(HOME_ASSISTANT_ACCOUNT, InstallNamespaces())
         ],
         CONFIG / "agent" / "policy.yaml": agent_policies(),
         CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces()),

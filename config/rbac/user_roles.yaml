@@ -1,6 +1,6 @@
 # Roles for users. Only the viewer role is granted by default, through the built-in `view` role. Bind the others in the
-# pools' namespace. A user who can write claims can power machines on and off. A user who can write slots can also run
-# code in that namespace, and drain and power off any node.
+# pools' namespace. A user who can write claims can power machines on and off. A user who can create or update slots can
+# also run code in that namespace, and drain and power off any node.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -39,6 +39,10 @@ rules:
   - apiGroups: [infra.homecluster.dev]
     resources: [nodeclaims]
     verbs: [create, delete, patch]
+  # Without "create" or "update", an admission policy allows only the requests that `claim` and `unclaim` write.
+  - apiGroups: [infra.homecluster.dev]
+    resources: [nodes]
+    verbs: [patch]
 ---
 # Can reclaim and return machines. An admission policy checks for the verb "reclaim".
 apiVersion: rbac.authorization.k8s.io/v1
@@ -81,7 +85,10 @@ rules:
   - apiGroups: [infra.homecluster.dev]
     resources: [nodereclaims]
     verbs: [get, list, watch]
-  # An admission policy checks for this verb, for example before a drain is skipped.
+  # Admission policies check for these verbs, for example before a drain is skipped.
+  - apiGroups: [infra.homecluster.dev]
+    resources: [nodes]
+    verbs: [keep-off]
   - apiGroups: [infra.homecluster.dev]
     resources: [nodeclaims]
     verbs: [force]

@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 
 if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
@@ -20,8 +20,6 @@ class Action(StrEnum):
     """Something that a user can do. The target is a slot, a ScheduledMachine or a Group."""
 
     CLAIM = "claim"
-    FORCE_CLAIM = "force-claim"
-    """A claim outside the windows of the machine's schedule."""
     RELEASE = "release"
     KEEP_OFF = "keep-off"
     UNDO_KEEP_OFF = "undo-keep-off"
@@ -46,12 +44,11 @@ class Access:
 
 
 _WRITES: Final[dict[Action, tuple[type[KubeObject], tuple[str, ...]]]] = {
-    Action.CLAIM: (NodeClaim, ("create",)),
-    Action.FORCE_CLAIM: (NodeClaim, ("create", "force")),
-    Action.RELEASE: (NodeClaim, ("patch", "delete")),
-    Action.KEEP_OFF: (Node, ("patch",)),
-    Action.UNDO_KEEP_OFF: (Node, ("patch",)),
-    # An admission policy checks the custom verb "reclaim".
+    Action.CLAIM: (Node, ("patch",)),
+    Action.RELEASE: (Node, ("patch",)),
+    # Admission policies check the custom verbs "keep-off" and "reclaim".
+    Action.KEEP_OFF: (Node, ("patch", "keep-off")),
+    Action.UNDO_KEEP_OFF: (Node, ("patch", "keep-off")),
     Action.RECLAIM: (NodeReclaim, ("create", "reclaim")),
     Action.RETURN: (NodeReclaim, ("delete", "reclaim")),
     Action.EXTEND: (ScheduledMachine, ("patch",)),
@@ -78,14 +75,14 @@ def required_access(action: Action, target: KubeObject) -> tuple[Access, ...]:
         return (*required_access(Action.FOLLOW, target), may_return)
     kind, verbs = _WRITES[action]
     resource = kind.resource
-    # A claim's name is not known in advance, and RBAC cannot restrict `create` by name.
+    # RBAC cannot restrict `create` by name.
     return tuple(
         Access(
             verb,
             resource.group,
             resource.plural,
             target.namespace,
-            name="" if kind is NodeClaim or verb == "create" else target.name,
+            name="" if verb == "create" else target.name,
         )
         for verb in verbs
     )

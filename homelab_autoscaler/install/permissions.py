@@ -279,10 +279,10 @@ ACTION_READ_PERMISSIONS: Final = (
     ),
 )
 """Needed by a ServiceAccount that runs any action. `policies/action_accounts.py` limits the writes below to fields."""
-CLAIM_PERMISSIONS: Final = (
-    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodeclaims", ("create", "delete", "patch"), "claim; release"),
+CLAIM_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("patch",), "claim; release"),)
+KEEP_OFF_PERMISSIONS: Final = (
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("keep-off", "patch"), "claim; release; keep off"),
 )
-KEEP_OFF_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("patch",), "keep off"),)
 RECLAIM_PERMISSIONS: Final = (
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims", ("create", "delete", "reclaim"), "reclaim; return"),
     Permission(
@@ -297,11 +297,9 @@ WEB_TOKEN_SECONDS: Final = 600
 """The lifetime of its tokens, which is the shortest that Kubernetes allows."""
 WEB_ACCOUNT_PERMISSIONS: Final = (
     *ACTION_READ_PERMISSIONS,
-    *CLAIM_PERMISSIONS,
     *KEEP_OFF_PERMISSIONS,
     *RECLAIM_PERMISSIONS,
     *FREEZE_PERMISSIONS,
-    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodeclaims", ("force",), "claim outside a schedule's window"),
 )
 FORWARD_AUTH_PERMISSIONS: Final = (
     Permission(PermissionScope.MANAGER, "", "serviceaccounts/token", ("create",), "act for web users", (WEB_ACCOUNT,)),

@@ -53,10 +53,8 @@ rules:
 - apiGroups:
   - infra.homecluster.dev
   resources:
-  - nodeclaims
+  - nodes
   verbs:
-  - create
-  - delete
   - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -86,6 +84,7 @@ rules:
   resources:
   - nodes
   verbs:
+  - keep-off
   - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1

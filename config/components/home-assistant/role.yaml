@@ -94,10 +94,8 @@ rules:
 - apiGroups:
   - infra.homecluster.dev
   resources:
-  - nodeclaims
+  - nodes
   verbs:
-  - create
-  - delete
   - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -129,6 +127,7 @@ rules:
   resources:
   - nodes
   verbs:
+  - keep-off
   - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1

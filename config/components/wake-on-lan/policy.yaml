@@ -57,6 +57,7 @@ spec:
         operator: In
         values:
         - startup
+        - wake
         - probe
   paramRef:
     name: homelab-autoscaler

@@ -37,17 +37,9 @@ rules:
 - apiGroups:
   - infra.homecluster.dev
   resources:
-  - nodeclaims
-  verbs:
-  - create
-  - delete
-  - patch
-- apiGroups:
-  - infra.homecluster.dev
-  resources:
   - nodes
-  - groups
   verbs:
+  - keep-off
   - patch
 - apiGroups:
   - infra.homecluster.dev
@@ -66,9 +58,9 @@ rules:
 - apiGroups:
   - infra.homecluster.dev
   resources:
-  - nodeclaims
+  - groups
   verbs:
-  - force
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

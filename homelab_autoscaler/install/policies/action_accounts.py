@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.fivespot import v1beta1 as fivespot
-from homelab_api.v2alpha1 import Call, Node, Reason, ReclaimSource
+from homelab_api.v2alpha1 import ReclaimSource
 from homelab_autoscaler.install.policies.builder import (
     Policy,
     changed_keys,
@@ -33,39 +33,20 @@ if TYPE_CHECKING:
 
 _NEW_METADATA: Final = ("name", "namespace", "uid", "creationTimestamp", "generation", "managedFields")
 """The metadata of every new object. The API server sets all but the first two."""
-_CLAIM_SPEC: Final = (
-    "slotRef",
-    "request",
-    "requestedBy",
-    "requestedAt",
-    "deadlineAt",
-    "expiresAt",
-    "maxNodeProvisionTime",
-    "ttlSecondsAfterFinished",
-)
-_CLAIM_LABELS: Final = (names.LABEL_NODE, names.LABEL_GROUP, names.LABEL_SHORT_GROUP)
 _OLD_SPEC: Final = "variables.old.spec"
 _NEW_SPEC: Final = "variables.new.spec"
 
 
-def action_account_policy(
-    account: str, install: InstallNamespaces, *, overrides_schedules: bool = False, only_manual_claims: bool = False
-) -> Policy:
+def action_account_policy(account: str, install: InstallNamespaces, *, overrides_schedules: bool = False) -> Policy:
     """Return the policy for a ServiceAccount in the operator's namespace. The policy has the same name.
 
     Args:
         account: The name of the ServiceAccount.
         install: The namespaces of the installation.
-        overrides_schedules: Also allow extending and skipping a window, and claiming a machine outside its windows.
-        only_manual_claims: Deny changing or deleting the claims of other sources, such as a schedule.
+        overrides_schedules: Also allow extending and skipping a window.
     """
-    claim_annotations = [names.ANNOTATION_CREATE_ID]
-    schedule_annotations = []
-    if overrides_schedules:
-        schedule_annotations.append(fivespot.ANNOTATION_OVERRIDE)
+    schedule_annotations = [fivespot.ANNOTATION_OVERRIDE] if overrides_schedules else []
     rules = {
-        ("CREATE", "nodeclaims"): (_is_manual_claim(claim_annotations), "create only a plain manual claim"),
-        ("UPDATE", "nodeclaims"): (_releases_or_extends(), "change only the expiry and the end reason of a claim"),
         ("CREATE", "nodereclaims"): (_is_manual_reclaim(), "set only the slot and the reason of a reclaim"),
         ("UPDATE", "groups"): (
             _annotates(Freeze.annotation),
@@ -80,19 +61,12 @@ def action_account_policy(
             "only enable a schedule that a reclaim disabled" + (", or override it" if overrides_schedules else ""),
         ),
     }
-    requests = [
-        resource_rule(names.GROUP, "groups", "nodes", "nodeclaims", "nodereclaims"),
-        resource_rule(fivespot.GROUP, "scheduledmachines"),
-    ]
-    if only_manual_claims:
-        was_manual = f"{_OLD_SPEC}.request.call == '{Call.MANUAL}'"
-        expression, allowed = rules["UPDATE", "nodeclaims"]
-        rules["UPDATE", "nodeclaims"] = (f"{was_manual} && {expression}", f"{allowed} that is manual")
-        rules["DELETE", "nodeclaims"] = (was_manual, "delete only a manual claim")
-        requests.append(resource_rule(names.GROUP, "nodeclaims", operations=["DELETE"]))
     return Policy(
         name=account,
-        rules=requests,
+        rules=[
+            resource_rule(names.GROUP, "groups", "nodes", "nodereclaims"),
+            resource_rule(fivespot.GROUP, "scheduledmachines"),
+        ],
         conditions={"is-the-account": is_service_account(install.manager, account)},
         variables={
             "old": "dyn(oldObject)",
@@ -113,28 +87,6 @@ def action_account_policy(
 
 def _has_only(mapping: str, keys: Sequence[str]) -> str:
     return f"{mapping}.all(key, key in {list(keys)})"
-
-
-def _is_manual_claim(annotations: Sequence[str]) -> str:
-    owners = or_default("variables.new.metadata.ownerReferences", "[]")
-    return " && ".join(
-        [
-            f"{_NEW_SPEC}.request.call == '{Call.MANUAL}'",
-            _has_only(_NEW_SPEC, _CLAIM_SPEC),
-            _has_only("variables.new.metadata", [*_NEW_METADATA, "labels", "annotations", "ownerReferences"]),
-            _has_only(metadata_map("object", "labels"), _CLAIM_LABELS),
-            _has_only("variables.after", annotations),
-            f"{owners}.all(owner, owner.kind == '{Node.resource.kind}' && owner.name == {_NEW_SPEC}.slotRef.name)",
-        ]
-    )
-
-
-def _releases_or_extends() -> str:
-    return (
-        f"{changes_only_metadata('annotations')} && {changes_only(_OLD_SPEC, _NEW_SPEC, ['expiresAt'])} && "
-        f"variables.changed.all(key, key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
-        f"variables.after[key] in ['{Reason.UNCLAIMED}', '{Reason.DELETED_BY_HAND}'])"
-    )
 
 
 def _is_manual_reclaim() -> str:

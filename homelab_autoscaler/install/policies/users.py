@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.fivespot import v1beta1 as fivespot
-from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim, Reason, ReclaimSource
+from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim, ReclaimSource
 from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL, SCALE_DOWNS, SOURCES
 from homelab_autoscaler.install.policies.builder import (
     Policy,
     changed_keys,
+    changes_only_metadata,
     enables_no_schedule,
     is_operator,
     is_unchanged,
@@ -28,6 +29,7 @@ from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS
 from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
 from homelab_autoscaler.slot.job_identity import ENV_JOB_TYPE, ENV_SLOT
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, ResourceInfo
@@ -37,6 +39,8 @@ FORCE: Final = "force"
 """A custom RBAC verb on claims and schedules. It allows skipping a drain and overriding the operator's records."""
 RECLAIM: Final = "reclaim"
 """A custom RBAC verb on NodeReclaims. It allows reclaiming and returning a machine."""
+KEEP_OFF: Final = "keep-off"
+"""A custom RBAC verb on slots. It allows a user who is not a slot author to keep a machine off, and to undo that."""
 
 _SCHEDULES: Final = fivespot.ScheduledMachine.resource
 _ALL_WRITES: Final = ("CREATE", "UPDATE", "DELETE")
@@ -44,11 +48,21 @@ _EITHER: Final = "(object != null ? object : oldObject)"
 _NAME: Final = f"{_EITHER}.metadata.name"
 """The object's name. `request.name` is empty with `generateName` and when a collection is deleted."""
 
+_JSON_STRING: Final = r'"([^"\\]|\\.)*"'
+_FORCED_AT: Final = rf'"forcedAt"\s*:\s*({_JSON_STRING})?'
+_FLAT_OBJECT: Final = rf'\{{({_JSON_STRING}|[^{{}}"])*\}}'
+_SERIALIZED_REQUESTS: Final = (
+    rf'^(\{{("adopted":true,?)?("claim":{_JSON_STRING},?)?("off":{_FLAT_OBJECT},?)?("on":{_FLAT_OBJECT},?)?'
+    rf'("retryAfter":{_JSON_STRING},?)?("scripts":\{{("\w{{4,}}":{_FLAT_OBJECT},?)*\}},?)?("untested":true)?\}})?$'
+)
+"""Matches the result of `StoredRequests.serialize`, or "". No key can repeat, and no script can have the ID `off`."""
+
 
 def user_policies(install: InstallNamespaces) -> list[Policy]:
     """Return the policies for the requests of all users except the operator."""
     not_the_operator = {"not-the-manager": f"!({is_operator(install)})"}
     return [
+        _requests_policy(not_the_operator),
         _claims_policy(not_the_operator),
         _reclaims_policy(not_the_operator),
         _schedules_policy(not_the_operator),
@@ -58,16 +72,69 @@ def user_policies(install: InstallNamespaces) -> list[Policy]:
     ]
 
 
+def _requests_policy(conditions: dict[str, str]) -> Policy:
+    """Return the policy for a slot's stored requests. A user who can only patch slots can change nothing else.
+
+    CEL cannot parse JSON, so the policy searches the text. Quotes are escaped in a string, which thus imitates no key.
+    """
+    slots, key = Node.resource, StoredRequests.annotation
+
+    def sets_no(flag: str) -> str:
+        pattern = rf'"{flag}"\s*:\s*true'
+        return f"(!variables.new.matches({pattern!r}) || variables.old.matches({pattern!r}))"
+
+    off, escaped_letter = rf'"off"\s*:\s*{_FLAT_OBJECT}', r"\\u00[4-7]"
+    author_hint = _grant_hint("update", slots, "admin")
+    return Policy(
+        name=f"{MANAGER}-requests",
+        rules=[resource_rule(slots.group, slots.plural)],
+        conditions=conditions,
+        variables={
+            "before": metadata_map("oldObject", "annotations"),
+            "after": metadata_map("object", "annotations"),
+            "old": f"'{key}' in variables.before ? string(variables.before['{key}']) : ''",
+            "new": f"'{key}' in variables.after ? string(variables.after['{key}']) : ''",
+            "isAuthor": f"oldObject == null || {_may('update', slots, _NAME)} || {_may('create', slots)}",
+        },
+        validations=[
+            require(
+                f"variables.isAuthor || {changes_only_metadata('annotations')} && {is_unchanged('spec')} && "
+                f"{changed_keys('variables.before', 'variables.after')}.all(key, key == '{key}')",
+                f"you are not allowed to change this slot, except its annotation {key}. {author_hint}",
+            ),
+            require(
+                f"variables.new == variables.old || !variables.new.matches({escaped_letter!r}) && "
+                f"(variables.isAuthor || variables.new.matches({_SERIALIZED_REQUESTS!r}))",
+                f"you are not allowed to write the annotation {key} in this format. Use `homelab-autoscaler claim`",
+            ),
+            require(
+                # A new slot is adopted anyway, and may come from a backup.
+                f"oldObject == null || {sets_no('adopted')}",
+                f'only the operator can set "adopted" in the annotation {key}. Use `homelab-autoscaler claim`',
+            ),
+            require(
+                f"variables.isAuthor || {sets_no('untested')}",
+                f'you are not allowed to set "untested" in the annotation {key}. {author_hint}',
+            ),
+            require(
+                f"variables.new.findAll({_FORCED_AT!r}).all(at, at in variables.old.findAll({_FORCED_AT!r})) || "
+                f"{_may(FORCE, NodeClaim.resource)}",
+                f"you are not allowed to force a shutdown. {_grant_hint(FORCE, NodeClaim.resource, 'admin')}",
+            ),
+            require(
+                f"variables.isAuthor || variables.new.findAll({off!r}) == variables.old.findAll({off!r}) || "
+                f"{_may(KEEP_OFF, slots, _NAME)}",
+                f"you are not allowed to set or undo a keep-off. {_grant_hint(KEEP_OFF, slots, 'admin')}",
+            ),
+        ],
+    )
+
+
 def _claims_policy(conditions: dict[str, str]) -> Policy:
     claims = NodeClaim.resource
     operator_only = [
         str(source.call) for source in SOURCES.values() if source not in {MANUAL, AUTOSCALER, *SCALE_DOWNS}
     ]
-    # The commands `claim` and `unclaim` write these annotations.
-    may_be_written = (
-        f"key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
-        f"variables.after[key] in ['{Reason.UNCLAIMED}', '{Reason.DELETED_BY_HAND}']"
-    )
     allowed_without_force = {
         f"oldObject != null || object.spec.request.call in {[str(Call.MANUAL), str(Call.INCREASE_SIZE)]}": (
             f'a spec.request.call other than "{Call.MANUAL}" or "{Call.INCREASE_SIZE}"'
@@ -83,7 +150,7 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
         conditions=conditions,
         variables={
             "mayForce": _may(FORCE, claims, _NAME),
-            **_changed_annotations(exempt=may_be_written),
+            **_changed_annotations(),
         },
         validations=[
             require(
@@ -224,7 +291,7 @@ def _jobs_policy(conditions: dict[str, str]) -> Policy:
         validations=[
             require(
                 # A slot author already decides what these Jobs run. The garbage collector passes this check too.
-                f"!variables.isPowerJob || {_may('patch', slots)}",
+                f"!variables.isPowerJob || {_may('update', slots)}",
                 f"only the operator can create or change a power Job. To run your own Job, remove the label "
                 f"{names.LABEL_NODE}, the variables {ENV_JOB_TYPE} and {ENV_SLOT}, and owners of the kind Node. "
                 "Do not run a power driver with hostNetwork",

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '15'
+    homelab-autoscaler.dev/schema: '16'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -916,7 +916,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '15'
+    homelab-autoscaler.dev/schema: '16'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1029,7 +1029,7 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
                       rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400'
                 expiresAt:
-                  description: 'When a Manual, ManualPowerOn or Maintenance claim ends. If omitted, the claim lasts until it is deleted.'
+                  description: 'When the request of a Manual claim that you create ends. If omitted, it lasts until you delete the claim.'
                   format: date-time
                   maxLength: 64
                   type: string
@@ -1049,6 +1049,8 @@ spec:
                       enum:
                         - IncreaseSize
                         - Manual
+                        - Script
+                        - PowerTest
                         - Schedule
                         - Adopt
                         - ManualPowerOn
@@ -1097,7 +1099,7 @@ spec:
                   maxLength: 64
                   type: string
                 requestedBy:
-                  description: 'Who requested the machine, as free text. A passed power test ends a claim by `homelab-autoscaler init`.'
+                  description: 'Who requested the machine, as free text.'
                   maxLength: 256
                   type: string
                 slotRef:
@@ -1159,7 +1161,7 @@ spec:
                   message: 'spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt'
                   messageExpression: '''spec.expiresAt is only allowed if spec.request.call is "Manual", not "'' + self.request.call + ''": remove expiresAt'''
                   reason: FieldValueForbidden
-                  rule: '!has(self.expiresAt) || !has(self.request) || self.request.call in [''Manual'', ''ManualPowerOn'', ''Maintenance'']'
+                  rule: '!has(self.expiresAt) || !has(self.request) || self.request.call == ''Manual'''
             status:
               default:
                 observedGeneration: -1
@@ -1284,6 +1286,37 @@ spec:
                   description: 'Why the claim is in this phase.'
                   maxLength: 1024
                   type: string
+                requests:
+                  description: 'The requests that keep the claim alive. A claim that has ended keeps its last list.'
+                  items:
+                    properties:
+                      end:
+                        description: 'What ends a request without `until`, for example `until the command exits`.'
+                        maxLength: 1024
+                        type: string
+                      overruledBy:
+                        description: 'Why the request does not count now, for example a power cut.'
+                        maxLength: 1024
+                        type: string
+                      requester:
+                        description: 'Who or what requests the machine, for example `a user (alice)`.'
+                        maxLength: 1024
+                        type: string
+                      source:
+                        description: 'One of the values of a claim''s `spec.request.call`.'
+                        maxLength: 1024
+                        type: string
+                      until:
+                        description: 'When the request ends, if that is known.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                      wakes:
+                        description: 'Whether the request powers the machine on. Otherwise it only keeps a running machine on.'
+                        type: boolean
+                    type: object
+                  type: array
+                  x-kubernetes-list-type: atomic
                 shutdownAttempts:
                   description: 'Number of shutdown Jobs that failed to power off the machine. Set it to 0 to retry immediately.'
                   format: int64
@@ -1311,6 +1344,9 @@ spec:
                       maxLength: 64
                       type: string
                   type: object
+                usedByPods:
+                  description: 'A pod has needed the machine during this claim, so the pool''s idle timeout applies.'
+                  type: boolean
               type: object
           required:
             - spec
@@ -1328,7 +1364,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '15'
+    homelab-autoscaler.dev/schema: '16'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1512,7 +1548,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '15'
+    homelab-autoscaler.dev/schema: '16'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7082,6 +7118,37 @@ spec:
                   maxItems: 512
                   type: array
                   x-kubernetes-list-type: atomic
+                requests:
+                  description: 'All requests for the machine, including those that are overruled.'
+                  items:
+                    properties:
+                      end:
+                        description: 'What ends a request without `until`, for example `until the command exits`.'
+                        maxLength: 1024
+                        type: string
+                      overruledBy:
+                        description: 'Why the request does not count now, for example a power cut.'
+                        maxLength: 1024
+                        type: string
+                      requester:
+                        description: 'Who or what requests the machine, for example `a user (alice)`.'
+                        maxLength: 1024
+                        type: string
+                      source:
+                        description: 'One of the values of a claim''s `spec.request.call`.'
+                        maxLength: 1024
+                        type: string
+                      until:
+                        description: 'When the request ends, if that is known.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                      wakes:
+                        description: 'Whether the request powers the machine on. Otherwise it only keeps a running machine on.'
+                        type: boolean
+                    type: object
+                  type: array
+                  x-kubernetes-list-type: atomic
               type: object
           required:
             - spec
@@ -7101,7 +7168,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '15'
+    homelab-autoscaler.dev/schema: '16'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7349,7 +7416,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '15'
+    homelab-autoscaler.dev/schema: '16'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7891,6 +7958,8 @@ spec:
                       enum:
                         - IncreaseSize
                         - Manual
+                        - Script
+                        - PowerTest
                         - Schedule
                         - Adopt
                         - ManualPowerOn
@@ -8121,11 +8190,6 @@ spec:
                   type: object
                 shutdownStartedAt:
                   description: 'When the current grace period started.'
-                  format: date-time
-                  maxLength: 64
-                  type: string
-                skipUntil:
-                  description: 'The machine is not claimed again before this time, because its claim was deleted manually.'
                   format: date-time
                   maxLength: 64
                   type: string
@@ -8699,6 +8763,8 @@ spec:
                       enum:
                         - IncreaseSize
                         - Manual
+                        - Script
+                        - PowerTest
                         - Schedule
                         - Adopt
                         - ManualPowerOn
@@ -8932,11 +8998,6 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
-                skipUntil:
-                  description: 'The machine is not claimed again before this time, because its claim was deleted manually.'
-                  format: date-time
-                  maxLength: 64
-                  type: string
                 spotSchedule:
                   description: 'The last known answer of the schedule provider. Only set if `spec.schedule` is a reference.'
                   properties:
@@ -8994,7 +9055,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '15'
+    homelab-autoscaler.dev/schema: '16'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

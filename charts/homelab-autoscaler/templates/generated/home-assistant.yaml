@@ -57,6 +57,7 @@ rules:
     resources:
       - nodes
     verbs:
+      - keep-off
       - patch
 {{- end }}
 {{- end }}
@@ -79,10 +80,8 @@ rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
-      - nodeclaims
+      - nodes
     verbs:
-      - create
-      - delete
       - patch
 {{- end }}
 {{- end }}
@@ -500,7 +499,6 @@ spec:
         resources:
           - groups
           - nodes
-          - nodeclaims
           - nodereclaims
         scope: '*'
       - apiGroups:
@@ -513,36 +511,18 @@ spec:
         resources:
           - scheduledmachines
         scope: '*'
-      - apiGroups:
-          - infra.homecluster.dev
-        apiVersions:
-          - '*'
-        operations:
-          - DELETE
-        resources:
-          - nodeclaims
-        scope: '*'
   validations:
-    - expression: 'request.operation != ''CREATE'' || request.resource.resource != ''nodeclaims'' || (variables.new.spec.request.call == ''Manual'' && variables.new.spec.all(key, key in [''slotRef'', ''request'', ''requestedBy'', ''requestedAt'', ''deadlineAt'', ''expiresAt'', ''maxNodeProvisionTime'', ''ttlSecondsAfterFinished'']) && variables.new.metadata.all(key, key in [''name'', ''namespace'', ''uid'', ''creationTimestamp'', ''generation'', ''managedFields'', ''labels'', ''annotations'', ''ownerReferences'']) && (object != null && has(object.metadata.labels) ? object.metadata.labels : {}).all(key, key in [''infra.homecluster.dev/node'', ''infra.homecluster.dev/group'', ''group'']) && variables.after.all(key, key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from'']) && (has(variables.new.metadata.ownerReferences) ? variables.new.metadata.ownerReferences : []).all(owner, owner.kind == ''Node'' && owner.name == variables.new.spec.slotRef.name))'
-      message: 'the ServiceAccount homelab-autoscaler-home-assistant can create only a plain manual claim'
-      reason: Forbidden
-    - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''nodeclaims'' || (variables.old.spec.request.call == ''Manual'' && dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''expiresAt''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''expiresAt''] || key in variables.new.spec) && variables.changed.all(key, key == ''infra.homecluster.dev/end-reason'' && key in variables.after && variables.after[key] in [''Unclaimed'', ''DeletedByHand'']))'
-      message: 'the ServiceAccount homelab-autoscaler-home-assistant can change only the expiry and the end reason of a claim that is manual'
-      reason: Forbidden
     - expression: 'request.operation != ''CREATE'' || request.resource.resource != ''nodereclaims'' || (variables.new.spec.source == ''Manual'' && (has(variables.new.spec.nodeUid) ? variables.new.spec.nodeUid : '''') == '''' && variables.new.spec.all(key, key in [''slotRef'', ''nodeUid'', ''reason'', ''source'']) && variables.new.metadata.all(key, key in [''name'', ''namespace'', ''uid'', ''creationTimestamp'', ''generation'', ''managedFields'']))'
       message: 'the ServiceAccount homelab-autoscaler-home-assistant can set only the slot and the reason of a reclaim'
       reason: Forbidden
     - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''groups'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/freeze'']))'
       message: 'the ServiceAccount homelab-autoscaler-home-assistant can change only the annotation infra.homecluster.dev/freeze of a pool'
       reason: Forbidden
-    - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''nodes'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/keep-off'']))'
-      message: 'the ServiceAccount homelab-autoscaler-home-assistant can change only the annotation infra.homecluster.dev/keep-off of a slot'
+    - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''nodes'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/requests'']))'
+      message: 'the ServiceAccount homelab-autoscaler-home-assistant can change only the annotation infra.homecluster.dev/requests of a slot'
       reason: Forbidden
     - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''scheduledmachines'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && (variables.new.spec == variables.old.spec || ''5spot.finos.org/reclaim-disabled'' in variables.before && variables.new.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.new.spec) && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key] == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in variables.new.spec.schedule) && (!variables.old.spec.enabled || variables.new.spec.enabled) && (!variables.old.spec.schedule.enabled || variables.new.spec.schedule.enabled)) && variables.changed.all(key, key in [] || key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/reclaim-disabled-field''] && !(key in variables.after)))'
       message: 'the ServiceAccount homelab-autoscaler-home-assistant can only enable a schedule that a reclaim disabled'
-      reason: Forbidden
-    - expression: 'request.operation != ''DELETE'' || request.resource.resource != ''nodeclaims'' || (variables.old.spec.request.call == ''Manual'')'
-      message: 'the ServiceAccount homelab-autoscaler-home-assistant can delete only a manual claim'
       reason: Forbidden
   variables:
     - expression: 'dyn(oldObject)'
@@ -638,6 +618,7 @@ rules:
     resources:
       - nodes
     verbs:
+      - keep-off
       - patch
 {{- end }}
 {{- end }}
@@ -661,10 +642,8 @@ rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
-      - nodeclaims
+      - nodes
     verbs:
-      - create
-      - delete
       - patch
 {{- end }}
 {{- end }}

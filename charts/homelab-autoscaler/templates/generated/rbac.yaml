@@ -318,6 +318,12 @@ rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
+      - nodes
+    verbs:
+      - keep-off
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
       - nodeclaims
     verbs:
       - force
@@ -382,6 +388,12 @@ rules:
     verbs:
       - create
       - delete
+      - patch
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodes
+    verbs:
       - patch
 {{- end }}
 {{- if .Values.rbac.create }}
@@ -592,8 +604,8 @@ spec:
           - nodeclaims/status
         scope: '*'
   validations:
-    - expression: 'oldObject != null || !(object.spec.request.call in [''Schedule'', ''Adopt'', ''ManualPowerOn'', ''WakeOnDemand'', ''Maintenance'', ''Rollout'', ''Dependency''])'
-      message: 'only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency. Use "Manual"'
+    - expression: 'oldObject != null || !(object.spec.request.call in [''Script'', ''PowerTest'', ''Adopt'', ''ManualPowerOn'', ''Schedule'', ''WakeOnDemand'', ''Dependency'', ''Rollout'', ''Maintenance''])'
+      message: 'only the operator can set spec.request.call to one of Script, PowerTest, Adopt, ManualPowerOn, Schedule, WakeOnDemand, Dependency, Rollout, Maintenance. Use "Manual"'
       reason: Forbidden
     - expression: 'oldObject != null || object.spec.request.call in [''Manual'', ''IncreaseSize''] || variables.mayForce'
       message: 'you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
@@ -618,7 +630,7 @@ spec:
       name: before
     - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: after
-    - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/'')) && !(oldObject == null && key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from''] || key == ''infra.homecluster.dev/pool-claim'' || key == ''infra.homecluster.dev/end-reason'' && key in variables.after && variables.after[key] in [''Unclaimed'', ''DeletedByHand'']))'
+    - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/'')) && !(false))'
       name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -1333,7 +1345,7 @@ spec:
           - jobs
         scope: '*'
   validations:
-    - expression: '!variables.isPowerJob || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).check(''patch'').allowed()'
+    - expression: '!variables.isPowerJob || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).check(''update'').allowed()'
       message: 'only the operator can create or change a power Job. To run your own Job, remove the label infra.homecluster.dev/node, the variables HOMELAB_JOB_TYPE and HOMELAB_SLOT, and owners of the kind Node. Do not run a power driver with hostNetwork'
       reason: Forbidden
   variables:
@@ -1392,6 +1404,66 @@ spec:
       name: after
     - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/'')) && !(false))'
       name: changed
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-requests
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
+      name: not-the-manager
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - nodes
+        scope: '*'
+  validations:
+    - expression: 'variables.isAuthor || dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && has(object.spec) == has(oldObject.spec) && (!has(object.spec) || object.spec == oldObject.spec) && (variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).all(key, key == ''infra.homecluster.dev/requests'')'
+      message: 'you are not allowed to change this slot, except its annotation infra.homecluster.dev/requests. Grant the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+    - expression: 'variables.new == variables.old || !variables.new.matches(''\\\\u00[4-7]'') && (variables.isAuthor || variables.new.matches(''^(\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("retryAfter":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true)?\\})?$''))'
+      message: 'you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler claim`'
+      reason: Forbidden
+    - expression: 'oldObject == null || (!variables.new.matches(''"adopted"\\s*:\\s*true'') || variables.old.matches(''"adopted"\\s*:\\s*true''))'
+      message: 'only the operator can set "adopted" in the annotation infra.homecluster.dev/requests. Use `homelab-autoscaler claim`'
+      reason: Forbidden
+    - expression: 'variables.isAuthor || (!variables.new.matches(''"untested"\\s*:\\s*true'') || variables.old.matches(''"untested"\\s*:\\s*true''))'
+      message: 'you are not allowed to set "untested" in the annotation infra.homecluster.dev/requests. Grant the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+    - expression: 'variables.new.findAll(''"forcedAt"\\s*:\\s*("([^"\\\\]|\\\\.)*")?'').all(at, at in variables.old.findAll(''"forcedAt"\\s*:\\s*("([^"\\\\]|\\\\.)*")?'')) || authorizer.group(''infra.homecluster.dev'').resource(''nodeclaims'').namespace(request.namespace).check(''force'').allowed()'
+      message: 'you are not allowed to force a shutdown. Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+    - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'') == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
+      message: 'you are not allowed to set or undo a keep-off. Grant the RBAC verb "keep-off" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+  variables:
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+      name: before
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+      name: after
+    - expression: '''infra.homecluster.dev/requests'' in variables.before ? string(variables.before[''infra.homecluster.dev/requests'']) : '''''
+      name: old
+    - expression: '''infra.homecluster.dev/requests'' in variables.after ? string(variables.after[''infra.homecluster.dev/requests'']) : '''''
+      name: new
+    - expression: 'oldObject == null || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''update'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).check(''create'').allowed()'
+      name: isAuthor
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -1628,9 +1700,6 @@ spec:
     - expression: '!(''infra.homecluster.dev/maintenance-record'' in variables.after) || ''infra.homecluster.dev/maintenance-record'' in variables.before && variables.before[''infra.homecluster.dev/maintenance-record''] == variables.after[''infra.homecluster.dev/maintenance-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/maintenance-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/manual-request'' in variables.after) || ''infra.homecluster.dev/manual-request'' in variables.before && variables.before[''infra.homecluster.dev/manual-request''] == variables.after[''infra.homecluster.dev/manual-request'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/manual-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/moved-pods'' in variables.after) || ''infra.homecluster.dev/moved-pods'' in variables.before && variables.before[''infra.homecluster.dev/moved-pods''] == variables.after[''infra.homecluster.dev/moved-pods'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/moved-pods. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
@@ -1652,14 +1721,8 @@ spec:
     - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices'' in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/shed-claim'' in variables.after) || ''infra.homecluster.dev/shed-claim'' in variables.before && variables.before[''infra.homecluster.dev/shed-claim''] == variables.after[''infra.homecluster.dev/shed-claim'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/shed-claim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/shutdown-record'' in variables.after) || ''infra.homecluster.dev/shutdown-record'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-record''] == variables.after[''infra.homecluster.dev/shutdown-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/standing-request'' in variables.after) || ''infra.homecluster.dev/standing-request'' in variables.before && variables.before[''infra.homecluster.dev/standing-request''] == variables.after[''infra.homecluster.dev/standing-request'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/standing-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff'' in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
@@ -1703,7 +1766,7 @@ spec:
           - pods
         scope: '*'
   validations:
-    - expression: 'request.userInfo.username in [''system:serviceaccount:kube-system:job-controller'', ''system:kube-controller-manager''] && has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == ''Job'' && has(o.controller) && o.controller) && has(object.metadata.labels) && ''type'' in object.metadata.labels && object.metadata.labels[''type''] in [''startup'', ''probe'']'
+    - expression: 'request.userInfo.username in [''system:serviceaccount:kube-system:job-controller'', ''system:kube-controller-manager''] && has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == ''Job'' && has(o.controller) && o.controller) && has(object.metadata.labels) && ''type'' in object.metadata.labels && object.metadata.labels[''type''] in [''startup'', ''wake'', ''probe'']'
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must belong to a startup Job or a probe Job'
       reason: Forbidden
     - expression: 'object.spec.containers.size() == 1 && !has(object.spec.initContainers) && !has(object.spec.ephemeralContainers) && !has(variables.container.ports)'
@@ -1986,6 +2049,20 @@ metadata:
   name: homelab-autoscaler-reclaims
 spec:
   policyName: homelab-autoscaler-reclaims
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-requests
+spec:
+  policyName: homelab-autoscaler-requests
   validationActions:
     - Deny
 ---

@@ -103,6 +103,7 @@ spec:
           operator: In
           values:
             - startup
+            - wake
             - probe
   paramRef:
     name: {{ include "homelab-autoscaler.fullname" . | quote }}

@@ -70,17 +70,9 @@ rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
-      - nodeclaims
-    verbs:
-      - create
-      - delete
-      - patch
-  - apiGroups:
-      - infra.homecluster.dev
-    resources:
       - nodes
-      - groups
     verbs:
+      - keep-off
       - patch
   - apiGroups:
       - infra.homecluster.dev
@@ -99,9 +91,9 @@ rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
-      - nodeclaims
+      - groups
     verbs:
-      - force
+      - patch
 {{- end }}
 {{- end }}
 {{- if .Values.webUI.forwardAuth.enabled }}
@@ -180,7 +172,6 @@ spec:
         resources:
           - groups
           - nodes
-          - nodeclaims
           - nodereclaims
         scope: '*'
       - apiGroups:
@@ -194,20 +185,14 @@ spec:
           - scheduledmachines
         scope: '*'
   validations:
-    - expression: 'request.operation != ''CREATE'' || request.resource.resource != ''nodeclaims'' || (variables.new.spec.request.call == ''Manual'' && variables.new.spec.all(key, key in [''slotRef'', ''request'', ''requestedBy'', ''requestedAt'', ''deadlineAt'', ''expiresAt'', ''maxNodeProvisionTime'', ''ttlSecondsAfterFinished'']) && variables.new.metadata.all(key, key in [''name'', ''namespace'', ''uid'', ''creationTimestamp'', ''generation'', ''managedFields'', ''labels'', ''annotations'', ''ownerReferences'']) && (object != null && has(object.metadata.labels) ? object.metadata.labels : {}).all(key, key in [''infra.homecluster.dev/node'', ''infra.homecluster.dev/group'', ''group'']) && variables.after.all(key, key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from'', ''5spot.finos.org/outside-window'']) && (has(variables.new.metadata.ownerReferences) ? variables.new.metadata.ownerReferences : []).all(owner, owner.kind == ''Node'' && owner.name == variables.new.spec.slotRef.name))'
-      message: 'the ServiceAccount homelab-autoscaler-web-actions can create only a plain manual claim'
-      reason: Forbidden
-    - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''nodeclaims'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''expiresAt''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''expiresAt''] || key in variables.new.spec) && variables.changed.all(key, key == ''infra.homecluster.dev/end-reason'' && key in variables.after && variables.after[key] in [''Unclaimed'', ''DeletedByHand'']))'
-      message: 'the ServiceAccount homelab-autoscaler-web-actions can change only the expiry and the end reason of a claim'
-      reason: Forbidden
     - expression: 'request.operation != ''CREATE'' || request.resource.resource != ''nodereclaims'' || (variables.new.spec.source == ''Manual'' && (has(variables.new.spec.nodeUid) ? variables.new.spec.nodeUid : '''') == '''' && variables.new.spec.all(key, key in [''slotRef'', ''nodeUid'', ''reason'', ''source'']) && variables.new.metadata.all(key, key in [''name'', ''namespace'', ''uid'', ''creationTimestamp'', ''generation'', ''managedFields'']))'
       message: 'the ServiceAccount homelab-autoscaler-web-actions can set only the slot and the reason of a reclaim'
       reason: Forbidden
     - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''groups'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/freeze'']))'
       message: 'the ServiceAccount homelab-autoscaler-web-actions can change only the annotation infra.homecluster.dev/freeze of a pool'
       reason: Forbidden
-    - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''nodes'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/keep-off'']))'
-      message: 'the ServiceAccount homelab-autoscaler-web-actions can change only the annotation infra.homecluster.dev/keep-off of a slot'
+    - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''nodes'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/requests'']))'
+      message: 'the ServiceAccount homelab-autoscaler-web-actions can change only the annotation infra.homecluster.dev/requests of a slot'
       reason: Forbidden
     - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''scheduledmachines'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && (variables.new.spec == variables.old.spec || ''5spot.finos.org/reclaim-disabled'' in variables.before && variables.new.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.new.spec) && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key] == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in variables.new.spec.schedule) && (!variables.old.spec.enabled || variables.new.spec.enabled) && (!variables.old.spec.schedule.enabled || variables.new.spec.schedule.enabled)) && variables.changed.all(key, key in [''5spot.finos.org/override''] || key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/reclaim-disabled-field''] && !(key in variables.after)))'
       message: 'the ServiceAccount homelab-autoscaler-web-actions can only enable a schedule that a reclaim disabled, or override it'
