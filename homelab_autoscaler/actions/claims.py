@@ -60,7 +60,7 @@ def change_requests(actor: Actor, slot: Node, change: Callable[[Node, StoredRequ
         after = change(current, before)
         if after == before and not why_unreadable(current):
             return Change(current, before, after)
-        # With the new requests, the record may have to name the live claim.
+        # With the new requests, the record may have to name the active claim.
         after = current_requests(current, claims, actor.clock.now(), after)
         with suppress(ConflictError):
             return Change(

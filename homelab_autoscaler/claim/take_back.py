@@ -171,7 +171,7 @@ class TakeBack:
     def _is_unclaimed_shutdown(self) -> bool:
         """Whether a shutdown has begun for a machine without an active claim.
 
-        Before the shutdown begins, a successor could prevent an adoption or a reclaim. The drain after a failed boot
+        Before the shutdown begins, a new claim could prevent an adoption or a reclaim. The drain after a failed boot
         does not count, because its power cycle is the retry.
         """
         record, claim, power_on = self._record, self.claim, PowerOnRecord.read(self.slot)

@@ -359,7 +359,7 @@ class PowerCycleRunner:
         return claim if claim and claim.phase is ClaimPhase.READY else None
 
     def _find_new_claim(self) -> NodeClaim | None:
-        """Return the live claim, or None while the test waits for it. Raise CommandError if it will not come."""
+        """Return the active claim, or None while the test waits for it. Raise CommandError if it will not come."""
         state, name = self._read_slot_state(), self._slot.name
         last, earlier = state.slot.status.last_claim, self._slot.status.last_claim
         if not is_under_test(state.slot):

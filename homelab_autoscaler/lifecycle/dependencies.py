@@ -80,7 +80,7 @@ class Dependencies:
 
     Attributes:
         cached: The objects in the informer caches.
-        operator: What guards and claim sources read in addition to a snapshot.
+        operator: What guards and sources of requests read in addition to a snapshot.
         protection: Decides which nodes must not be changed or powered off.
         last_errors: The API error of the last reconcile, if any, by controller and reconcile request.
         denied_jobs: The last Job of each slot that was rolled back because of a denial.

@@ -191,7 +191,7 @@ def _has_just_failed(slot: Node, now: datetime) -> bool:
 
 
 def claim_created_for(inputs: RequestInput, source: Source) -> NodeClaim | None:
-    """Return the live claim if this source has chosen the machine, unless it should now choose another one.
+    """Return the active claim if this source has chosen the machine, unless it should now choose another one.
 
     That is the case while the boot of a node waits for a host that is unavailable.
     """

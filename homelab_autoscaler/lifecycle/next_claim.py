@@ -1,4 +1,4 @@
-"""Decides when a wanted machine without a live claim gets one. See docs/design/claims.md. Nothing here writes."""
+"""Decides when a wanted machine gets its next claim. See docs/design/claims.md. Nothing here writes."""
 
 from __future__ import annotations
 

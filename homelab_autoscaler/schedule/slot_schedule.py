@@ -153,7 +153,7 @@ def outlasts_window(claim: NodeClaim, schedule: ScheduledMachine) -> bool:
 
 
 def has_grace_period(snapshot: SlotSnapshot) -> bool:
-    """Return whether pods get time to finish after a window. They need none if wake on demand can take over."""
+    """Return whether pods get time to finish after a window. They need none if they can keep the machine on."""
     can_wake = snapshot.group is not None and snapshot.group.spec.wake_on_demand
     return not (can_wake and is_on_demand_outside_windows(snapshot.schedules))
 

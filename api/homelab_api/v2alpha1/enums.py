@@ -1,4 +1,4 @@
-"""Enums of v2alpha1: phases, claim sources, power states, condition types and reasons.
+"""Enums of v2alpha1: phases, sources of requests, power states, condition types and reasons.
 
 Reasons are part of the API, because users alert on them. Add each new reason and condition type to
 docs/reference/reasons.md.

@@ -63,7 +63,7 @@ class NodeClaimRequest(KubeModel):
     """The first request, for which the claim was created. `status.requests` lists the current ones."""
 
     call: Annotated[Call, immutable("spec.request.call", _RECREATE_HINT)]
-    """Source of the claim. Use `Manual` to keep the machine on until you delete the claim. Immutable."""
+    """Source of the request. Use `Manual` to keep the machine on until you delete the claim. Immutable."""
     group: Annotated[GroupName, immutable("spec.request.group", _RECREATE_HINT)]
     """Name of the slot's Group. Immutable."""
     delta: int | None = None
@@ -171,7 +171,7 @@ class NodeClaimStatus(KubeModel):
 
 
 class NodeClaim(TolerantObject):
-    """A request for one machine to be on. The machine stays on while the claim is active."""
+    """Keeps one machine on while it has requests. Create a Manual claim to request a machine yourself."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeClaim", "nodeclaims")
     read_limit: ClassVar[int] = 64 * 1024

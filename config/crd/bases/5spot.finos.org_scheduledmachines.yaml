@@ -40,8 +40,8 @@ spec:
             type: object
             properties:
               enabled:
-                description: 'If false, the machine is removed gracefully and stays out of the cluster, regardless
-                  of the schedule.
+                description: 'If false, the machine is removed gracefully and stays out of the cluster, unless a
+                  user claims its slot.
 
 
                   Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.'
@@ -191,11 +191,12 @@ spec:
                 required:
                 - name
               mode:
-                description: 'Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows
-                  others to claim it.
+                description: 'Slots only. `Always` requests the machine while a window is open. `OnDemand` only
+                  allows other requests then.
 
 
-                  `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.'
+                  `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user''s claim
+                  always counts.'
                 type: string
                 enum:
                 - Always
@@ -647,7 +648,7 @@ spec:
                     type: string
                     maxLength: 316
                   call:
-                    description: Source of the claim.
+                    description: Source of the first request of the claim.
                     type: string
                     enum:
                     - IncreaseSize
@@ -883,8 +884,8 @@ spec:
             type: object
             properties:
               enabled:
-                description: 'If false, the machine is removed gracefully and stays out of the cluster, regardless
-                  of the schedule.
+                description: 'If false, the machine is removed gracefully and stays out of the cluster, unless a
+                  user claims its slot.
 
 
                   Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.'
@@ -1034,11 +1035,12 @@ spec:
                 required:
                 - name
               mode:
-                description: 'Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows
-                  others to claim it.
+                description: 'Slots only. `Always` requests the machine while a window is open. `OnDemand` only
+                  allows other requests then.
 
 
-                  `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.'
+                  `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user''s claim
+                  always counts.'
                 type: string
                 enum:
                 - Always
@@ -1490,7 +1492,7 @@ spec:
                     type: string
                     maxLength: 316
                   call:
-                    description: Source of the claim.
+                    description: Source of the first request of the claim.
                     type: string
                     enum:
                     - IncreaseSize

@@ -764,8 +764,7 @@ spec:
                 type: object
                 properties:
                   keepFor:
-                    description: Give the machine a claim that expires after this time, at most 30d. By default,
-                      it is powered off again.
+                    description: Keep the machine on for this time, at most 30d. By default, it is powered off again.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:

@@ -27,7 +27,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: A request for one machine to be on. The machine stays on while the claim is active.
+        description: Keeps one machine on while it has requests. Create a Manual claim to request a machine yourself.
         properties:
           apiVersion:
             type: string
@@ -90,8 +90,8 @@ spec:
                 type: object
                 properties:
                   call:
-                    description: Source of the claim. Use `Manual` to keep the machine on until you delete the claim.
-                      Immutable.
+                    description: Source of the request. Use `Manual` to keep the machine on until you delete the
+                      claim. Immutable.
                     type: string
                     enum:
                     - IncreaseSize

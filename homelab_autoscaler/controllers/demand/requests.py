@@ -84,7 +84,7 @@ class PodRequests:
 
 
 def _may_keep_on(inputs: RequestInput) -> bool:
-    """Return whether pods may request the machine. Without a live claim, it must be able to run them soon."""
+    """Return whether pods may request the machine. Without an active claim, it must be able to run them soon."""
     snapshot, record = inputs.snapshot, power_on.current_record(inputs.snapshot, inputs.settings)
     if record.state is PowerOnState.BY_OWNER:
         return False

@@ -121,7 +121,7 @@ def release_if_unwanted(deps: ControllerDependencies, namespace: str, name: str)
 
 
 def _find_end_reason(deps: ControllerDependencies, inputs: RequestInput) -> Reason | None:
-    """Return the reason with which the live claim ends now, or None if it stays."""
+    """Return the reason with which the active claim ends now, or None if it stays."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.live_claim
     if claim is None or inputs.counted or snapshot.is_reclaimed or snapshot.must_postpone_release(claim):
         return None
@@ -135,7 +135,7 @@ def _find_end_reason(deps: ControllerDependencies, inputs: RequestInput) -> Reas
 
 
 def list_requests_on_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
-    """Update the live claim's `status.requests`. Return whether it was written."""
+    """Update the active claim's `status.requests`. Return whether it was written."""
     claim, counted = snapshot.live_claim, deps.request_input(snapshot).counted
     if claim is None or not claim.status.attempt or not counted:  # The claim controller writes the first list.
         return False

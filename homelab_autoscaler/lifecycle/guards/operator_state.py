@@ -1,4 +1,4 @@
-"""The state of the running operator that guards and claim sources read, in addition to a slot's snapshot."""
+"""The state of the running operator that guards and sources of requests read, besides a slot's snapshot."""
 
 from __future__ import annotations
 

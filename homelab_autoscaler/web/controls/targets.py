@@ -130,7 +130,7 @@ class MachineTarget:
 
     @property
     def claim(self) -> NodeClaim | None:
-        """The live claim, or None."""
+        """The active claim, or None."""
         return next((claim for claim in self.objects.claims if claim.wants_machine), None)
 
     @property

@@ -35,11 +35,11 @@ class Mode(StrEnum):
     """What an open window means for a slot."""
 
     ALWAYS = "Always"
-    """The schedule claims the machine while the window is open."""
+    """The schedule requests the machine while the window is open."""
     ON_DEMAND = "OnDemand"
-    """The window only allows the autoscaler and users to claim the machine."""
+    """The window only allows pods and the autoscaler to request the machine. A user can claim it at any time."""
     ON_DEMAND_OUTSIDE_WINDOWS = "OnDemandOutsideWindows"
-    """Like `Always`, but pods, the autoscaler and users can also claim the machine outside the windows."""
+    """Like `Always`, but pods and the autoscaler can also request the machine outside the windows."""
 
 
 class EnabledField(StrEnum):

@@ -256,7 +256,7 @@ class ScheduledMachineSpec(Spec):
     )
 
     enabled: bool = True
-    """If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.
+    """If false, the machine is removed gracefully and stays out of the cluster, unless a user claims its slot.
 
     Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.
     """
@@ -265,9 +265,9 @@ class ScheduledMachineSpec(Spec):
     slot_ref: SlotRef | None = None
     """The slot that follows this schedule. Immutable. Omit it to create the machine with Cluster API instead."""
     mode: Annotated[Mode, OneOf(tuple(Mode))] = Mode.ALWAYS
-    """Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.
+    """Slots only. `Always` requests the machine while a window is open. `OnDemand` only allows other requests then.
 
-    `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.
+    `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user's claim always counts.
     """
     cluster_name: Annotated[str | None, Bounds(min_length=1, max_length=63)] = None
     """The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`."""
@@ -352,7 +352,7 @@ class ClaimRef(KubeModel):
     uid: ShortString
     """UID of the claim."""
     call: Call | None = None
-    """Source of the claim."""
+    """Source of the first request of the claim."""
 
 
 class WorkloadClusterRef(KubeModel):
