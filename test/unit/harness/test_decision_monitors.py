@@ -10,13 +10,14 @@ from harness.monitors.decisions import (
     NoReclaimWithoutPowerButton,
 )
 from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
-from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedClaimsReturn, ShedsOnlyWhatItMay
+from harness.monitors.power import WakesOnlyWhileClaimed
+from harness.monitors.requests import OneClaimAtATime, UserRequestsKept
+from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedMachinesReturn, ShedsOnlyWhatItMay
 from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakesTurns, WakesOnlyForPod
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.power_test import PowerTest
 
 OWNER = {"killIfCommands": ["steam"]}
@@ -76,6 +77,10 @@ def returned():
 
 def freeze(history, seconds):
     return history.put("group", "pool", by="", annotations={Freeze.annotation: timestamp_after(seconds)})
+
+
+def in_power_test(history):
+    return history.put("slot", "m", by="", annotations={PowerTest.annotation: f'{{"until":"{timestamp_after(600)}"}}'})
 
 
 def in_window(**spec):
@@ -166,7 +171,11 @@ def test_power_cycle_of_requested_machine_is_detected(history, is_violation):
 
 @cases(
     violations={
-        "startup for an expired claim": startup(HistoryBuilder(), expiresAt=timestamp_after(3)),
+        "startup for an expired claim": startup(HistoryBuilder(), call="Manual", expiresAt=timestamp_after(3)),
+        "startup after unclaim": startup(HistoryBuilder().store(on={}).store(), call="Script"),
+        "startup while kept off": startup(HistoryBuilder().store(off={})),
+        "startup in the off phase of a power test": startup(in_power_test(HistoryBuilder())),
+        "shutdown under a script": shut_down(release(boot(HistoryBuilder()).store(scripts={"a": {}}))),
         "startup after the window": startup(HistoryBuilder().schedule(ALWAYS_CLOSED), call="Schedule"),
         "startup under the kill switch": startup(in_window(killSwitch=True)),
         "startup for a deleted claim": unclaim(HistoryBuilder().claim("c"))
@@ -182,8 +191,9 @@ def test_power_cycle_of_requested_machine_is_detected(history, is_violation):
         .unsuspend("j"),
     },
     valid={
-        "startup before the expiry": startup(HistoryBuilder(), expiresAt=timestamp_after(100)),
+        "startup before the expiry": startup(HistoryBuilder(), call="Manual", expiresAt=timestamp_after(100)),
         "claim ends just before the command": release(startup(HistoryBuilder()).wait(10)).command("on", "c-startup"),
+        "startup for a user outside the window": startup(HistoryBuilder().schedule(ALWAYS_CLOSED).store(on={})),
         "startup after a freeze": startup(freeze(HistoryBuilder(), 1)),
         "delete races with the unsuspend": unclaim(
             HistoryBuilder().claim("c").job("j", "startup", owner="c")
@@ -298,25 +308,96 @@ def resumed(**spec):
     return ups(shed(boot(HistoryBuilder(), **spec)), "Mains")
 
 
-def keep_off(history, seconds):
-    return history.put("slot", "m", by="", annotations={KeepOff.annotation: timestamp_after(seconds)})
+@cases(
+    violations={
+        "on": resumed(call="Manual"),
+        "adoption": resumed(call="Adopt"),
+        "operator removes the request": resumed(call="Manual").store(by=MANAGER),
+    },
+    valid={
+        "new claim": resumed(call="Manual").claim("d", call="Schedule"),
+        "expired": resumed(call="Manual", expiresAt=timestamp_after(30)).wait(30),
+        "kept off": resumed(call="Adopt").store(off={}, adopted=True),
+        "unclaimed": resumed(call="Adopt").store(),
+        "source asks again": resumed(call="Schedule"),
+    },
+)
+def test_shed_machine_without_new_claim_is_detected(history, is_violation):
+    assert detects(ShedMachinesReturn, history) == is_violation
+
+
+def requested(**record):
+    return boot(HistoryBuilder().store(**(record or {"on": {}})))
 
 
 @cases(
     violations={
-        "lost": resumed(call="Manual"),
-        "keep-off has long ended": keep_off(resumed(call="Manual"), 1),
-        "expiry lost": resumed(call="Manual", expiresAt=timestamp_after(600)).claim("d", call="Manual"),
+        "released under on": release(requested()),
+        "released under a script": release(requested(scripts={"a": {"until": timestamp_after(300)}})),
+        "released under an applied claim": release(boot(HistoryBuilder(), call="Manual")),
+        "released for an off that the operator wrote": release(requested().store(by=MANAGER, on={}, off={})),
+        "on is removed": requested().store(by=MANAGER),
+        "on is removed after a failed claim": fail(requested()).store(by=MANAGER),
+        "on is shortened": requested().store(by=MANAGER, on={"until": timestamp_after(300)}),
+        "off is removed": HistoryBuilder().store(off={}).store(by=MANAGER),
     },
     valid={
-        "restored": resumed(call="Manual").claim("d", call="Manual"),
-        "expired": resumed(call="Manual", expiresAt=timestamp_after(30)).wait(30),
-        "kept off": keep_off(resumed(call="Manual"), 600),
-        "source asks again": resumed(call="Schedule"),
+        "unclaimed": release(requested().store()),
+        "expired": release(requested(on={"until": timestamp_after(30)}).wait(30).store(by=MANAGER)),
+        "script is overruled by off": release(requested(scripts={"a": {}}, off={})),
+        "power test": release(in_power_test(requested())),
+        "shed": shed(requested()),
+        "user deletes the claim": unclaim(requested()).store(by=MANAGER),
+        "reclaimed": reclaim_for_owner(requested()).store(by=MANAGER),
     },
 )
-def test_shed_claim_that_is_not_restored_is_detected(history, is_violation):
-    assert detects(ShedClaimsReturn, history) == is_violation
+def test_lost_request_of_user_is_detected(history, is_violation):
+    assert detects(UserRequestsKept, history) == is_violation
+
+
+def take_back(history):
+    spec = {"slotRef": {"name": "m"}, "request": {"call": "Schedule"}}
+    return history.put("claim", "d", spec=spec, annotations={names.ANNOTATION_REPLACES: "uid-c"})
+
+
+@cases(
+    violations={
+        "first claim is live": take_back(boot(HistoryBuilder())),
+        "no take-back": release(boot(HistoryBuilder())).claim("d"),
+    },
+    valid={
+        "take-back": take_back(release(boot(HistoryBuilder()))),
+        "first claim has failed": fail(boot(HistoryBuilder())).claim("d"),
+        "applied by a user": boot(HistoryBuilder()).claim("d", call="Manual", by=""),
+    },
+)
+def test_second_claim_is_detected(history, is_violation):
+    assert detects(OneClaimAtATime, history) == is_violation
+
+
+def claimed():
+    return boot(HistoryBuilder()).succeed("c-startup").power("off")
+
+
+def wake_job(history, name="m-wake"):
+    return history.job(name, names.JOB_TYPE_WAKE)
+
+
+@cases(
+    violations={
+        "released": wake_job(release(claimed())),
+        "startup Job runs": wake_job(boot(HistoryBuilder())),
+        "second wake Job": wake_job(wake_job(claimed()), "other"),
+        "reclaimed": wake_job(reclaim_for_owner(claimed())),
+        "frozen": wake_job(freeze(claimed(), 600)),
+        "on battery": wake_job(ups(claimed(), "OnBattery")),
+        "kept off": wake_job(claimed().store(off={})),
+        "power cycle": wake_job(claimed()).command("off", "m-wake"),
+    },
+    valid={"repeated": wake_job(wake_job(claimed()).command("on", "m-wake").delete("job", "m-wake"))},
+)
+def test_forbidden_wake_job_is_detected(history, is_violation):
+    assert detects(WakesOnlyWhileClaimed, history) == is_violation
 
 
 def woken():
@@ -347,30 +428,9 @@ def wake_for(pods, hostname=None):
     return history.claim("c", call="WakeOnDemand")
 
 
-def wake_after_failed_shutdown(reason, *, was_sent=False):
-    history = release(boot(HistoryBuilder()), reason).job("j", "shutdown", owner="c").unsuspend("j")
-    return (history.command("off", "j") if was_sent else history).fail("j").claim("d", call="WakeOnDemand")
-
-
-def wake_after_power_test(released_call):
-    history = HistoryBuilder().put("slot", "m", annotations={PowerTest.annotation: f'{{"call":"{released_call}"}}'})
-    return history.claim("c", call="WakeOnDemand")
-
-
 @cases(
-    violations={
-        "other machine": wake_for("All", "node-x"),
-        "not pinned": wake_for("Pinned"),
-        "refused after an expiry": wake_after_failed_shutdown("Expired"),
-        "power-off was sent": wake_after_failed_shutdown("Idle", was_sent=True),
-        "power test of a user's machine": wake_after_power_test("Manual"),
-    },
-    valid={
-        "any machine": wake_for("All"),
-        "pinned": wake_for("Pinned", "node-m"),
-        "refused idle release": wake_after_failed_shutdown("Idle"),
-        "power test of a woken machine": wake_after_power_test("WakeOnDemand"),
-    },
+    violations={"other machine": wake_for("All", "node-x"), "not pinned": wake_for("Pinned")},
+    valid={"any machine": wake_for("All"), "pinned": wake_for("Pinned", "node-m")},
 )
 def test_wake_without_pod_is_detected(history, is_violation):
     assert detects(WakesOnlyForPod, history) == is_violation
@@ -391,7 +451,9 @@ def wake(history, slot):
         "too soon": wake(release(in_maintenance(), "Expired").delete("claim", "c"), "m"),
     },
     valid={
-        "handed over": wake(in_maintenance().claim("d", call="Manual"), "x"),
+        "shared with a user": wake(
+            in_maintenance().put("claim", "c", status={"requests": [{"source": "Manual"}]}), "x"
+        ),
         "due again": wake(release(in_maintenance(), "Expired").delete("claim", "c").wait(60), "m"),
     },
 )

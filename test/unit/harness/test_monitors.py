@@ -27,14 +27,14 @@ from harness.monitors.reclaims import (
     ReclaimRequestsProcessed,
     ScheduleToggledOncePerRequest,
 )
-from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow, OneClaimPerWindow
+from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow
 from harness.monitors.standalone import HostOutlastsDependents, NoPowerOffWhileProbeFails
 from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
 from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCordons, WritesHavePreconditions
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 
@@ -359,24 +359,26 @@ VIOLATIONS = {
     ),
     "H1 on after what a person wanted beside the hours": (
         OffOutsideWindow,
-        lambda: (
-            scheduled_machine(ALWAYS_CLOSED)
-            .put("claim", "c", by="", annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
-            .wait(400)
-            .delete("claim", "c", by="")
-            .wait(370)
-        ),
+        lambda: scheduled_machine(ALWAYS_CLOSED).store(on={}).wait(400).delete("claim", "c", by="").wait(370),
     ),
     "H2 left behind": (NoClaimLeftBehind, lambda: scheduled_machine().delete("schedule", "hours")),
     "H2 made too late": (NoClaimLeftBehind, lambda: HistoryBuilder().scheduled_claim("c", "")),
-    "H3 a second claim beside the first": (OneClaimPerWindow, lambda: scheduled_machine().scheduled_claim("d", "")),
-    "H3 a second claim while the first lets go": (
-        OneClaimPerWindow,
-        lambda: scheduled_machine().put("claim", "c", deletionTimestamp=timestamp_after(9)).scheduled_claim("d", ""),
-    ),
     "H4 ended in its window": (
         ClaimKeptDuringWindow,
         lambda: scheduled_machine().wait(9).put("claim", "c", deletionTimestamp=timestamp_after(9)),
+    ),
+    "H4 released as idle": (
+        ClaimKeptDuringWindow,
+        lambda: (
+            scheduled_machine()
+            .wait(9)
+            .put("claim", "c", annotations={names.ANNOTATION_END_REASON: "Idle"})
+            .put("claim", "c", deletionTimestamp=timestamp_after(9))
+        ),
+    ),
+    "H1 on for a request that the operator wrote": (
+        OffOutsideWindow,
+        lambda: scheduled_machine(ALWAYS_CLOSED).store(by=MANAGER, on={}).wait(2000),
     ),
     "H4 gone in its window before its boot began": (
         ClaimKeptDuringWindow,
@@ -512,11 +514,7 @@ VALID_SCENARIOS = {
     ),
     "H1 wanted by a person beside the hours": (
         OffOutsideWindow,
-        lambda: (
-            scheduled_machine(ALWAYS_CLOSED)
-            .put("claim", "c", by="", annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
-            .wait(2000)
-        ),
+        lambda: scheduled_machine(ALWAYS_CLOSED).store(on={}).wait(2000),
     ),
     "H1 with its owner": (
         OffOutsideWindow,
@@ -533,15 +531,6 @@ VALID_SCENARIOS = {
     "H2": (
         NoClaimLeftBehind,
         lambda: scheduled_machine().put("claim", "c", deletionTimestamp=timestamp_after(9)).delete("schedule", "hours"),
-    ),
-    "H3": (OneClaimPerWindow, lambda: scheduled_machine().delete("claim", "c").scheduled_claim("d", "")),
-    "H3 back from its owner": (
-        OneClaimPerWindow,
-        lambda: (
-            scheduled_machine()
-            .put("claim", "c", status={"phase": "failed", "reason": "EmergencyReclaim"})
-            .scheduled_claim("d", "")
-        ),
     ),
     "H4 ended by a person": (
         ClaimKeptDuringWindow,
@@ -650,10 +639,11 @@ def test_leaked_secret_is_detected_in_objects_requests_and_logs(leak):
 
 def test_every_monitor_has_violation_scenario():
     shown = {monitor for monitor, _ in VIOLATIONS.values()} | {NoSecretLeaks}
+    in_request_tests = {"S22", "S23", "S24"}
     in_decision_tests = {"S12", "S13", "S14", "S15", "S16", "R6", "U1", "U2", "U3", "W1", "W2", "W3"}
-    assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
+    assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests | in_request_tests}
     assert {monitor.guarantee for monitor in MONITORS} == {
         f"{letter}{number}"
-        for letter, count in zip("SLHRUW", (21, 5, 4, 6, 3, 3), strict=True)
+        for letter, count in zip("SLHRUW", (24, 5, 4, 6, 3, 3), strict=True)
         for number in range(1, count + 1)
-    } - {"S17"}  # This number is unused.
+    } - {"S17", "H3"}  # These numbers are unused.

@@ -29,11 +29,11 @@ from harness.monitors.decisions import (
 from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
-    WakesOnlyWhileClaimed,
     NoJobsWhileReclaimed,
     NoObsoleteJobUnsuspended,
     NoPowerOffWhileClaimed,
     OneOperationAtATime,
+    WakesOnlyWhileClaimed,
 )
 from harness.monitors.reclaims import (
     NoClaimWhileReclaimed,
@@ -42,10 +42,11 @@ from harness.monitors.reclaims import (
     ReclaimRequestsProcessed,
     ScheduleToggledOncePerRequest,
 )
-from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow, OneClaimPerWindow
+from harness.monitors.requests import OneClaimAtATime, UserRequestsKept
+from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow
 from harness.monitors.standalone import HostOutlastsDependents, NoPowerOffWhileProbeFails
 from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
-from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedClaimsReturn, ShedsOnlyWhatItMay
+from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedMachinesReturn, ShedsOnlyWhatItMay
 from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakesTurns, WakesOnlyForPod
 from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCordons, WritesHavePreconditions
 
@@ -62,6 +63,8 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     ValidPhaseTransitions,
     BoundedCommands,
     WakesOnlyWhileClaimed,
+    UserRequestsKept,
+    OneClaimAtATime,
     ForeignMetadataPreserved,
     TargetSizeMatchesClaims,
     NoJobsWhileReclaimed,
@@ -82,7 +85,6 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     ConvergesAfterFaults,
     OffOutsideWindow,
     NoClaimLeftBehind,
-    OneClaimPerWindow,
     ClaimKeptDuringWindow,
     NoPowerCommandAfterReclaimRequest,
     NoPowerOffDuringReturnGrace,
@@ -92,7 +94,7 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoReclaimWithoutPowerButton,
     ShedsOnlyWhatItMay,
     NoClaimOrShutdownBeforeResume,
-    ShedClaimsReturn,
+    ShedMachinesReturn,
     IdleReleaseSparesNeededPods,
     WakesOnlyForPod,
     MaintenanceTakesTurns,

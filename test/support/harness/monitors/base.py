@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 from abc import ABC, abstractmethod
 from bisect import bisect_right
+from collections import defaultdict
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, ClassVar
 
+from harness.monitors.user_requests import ON, UserRequests, read_record
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason
@@ -102,6 +104,7 @@ class ReplayState:
         objects: The existing objects by (kind, name).
         known_jobs: The last state of every Job by name, including deleted Jobs.
         power: The actual power state by machine. A missing machine is off.
+        user_requests: What users have requested, by slot.
     """
 
     history: RunHistory
@@ -109,6 +112,7 @@ class ReplayState:
     known_jobs: dict[str, JsonObject] = field(default_factory=dict)
     power: dict[str, str] = field(default_factory=dict)
     commands: list[PowerCommand] = field(default_factory=list)
+    user_requests: dict[str, UserRequests] = field(default_factory=lambda: defaultdict(UserRequests))
     _now: datetime | None = None
     _writes_by_version: dict[str, list[WriteRequest]] = field(default_factory=dict)
 
@@ -130,6 +134,8 @@ class ReplayState:
             self.objects[entry.kind, entry.name] = entry.after
             if entry.kind == "job":
                 self.known_jobs[entry.name] = entry.after
+        if isinstance(entry, ObjectChange):
+            _track_user_requests(entry, self)
 
     def author(self, change: ObjectChange) -> str:
         """Return the manager that made the change, as `<identity>/<transitions>`, or "" for other clients."""
@@ -280,30 +286,82 @@ def parse_timestamp(text: str | None) -> datetime | None:
         return None
 
 
-def is_kept_off(slot: str, at: datetime, state: ReplayState) -> bool:
-    """Return whether the slot has a user's *off* that has not ended."""
-    off = stored_requests(slot, state).get("off")
-    return off is not None and is_in_effect(json.dumps(off), at)
+def is_required_off(slot: str, at: datetime, state: ReplayState) -> bool:
+    """Return whether a user's *off* or the off phase of a power test overrules all requests."""
+    test = _power_test(slot, state)
+    return state.user_requests[slot].is_off(at) or (test is not None and test.is_active(at) and not test.boots)
 
 
-def stored_requests(slot: str, state: ReplayState) -> JsonObject:
-    """Return the slot's stored requests, or {} if it has none or they are unreadable."""
-    text = annotations(state.objects.get(("slot", slot))).get(StoredRequests.annotation, "")
-    return json.loads(text) if StoredRequests.parse(text) else {}
+def _power_test(slot: str, state: ReplayState) -> PowerTest | None:
+    return PowerTest.parse(annotations(state.objects.get(("slot", slot))).get(PowerTest.annotation, ""))
 
 
 def is_in_effect(text: str | None, at: datetime) -> bool:
-    """Return whether the value of a freeze or keep-off annotation has not ended."""
+    """Return whether the value of a freeze annotation has not ended."""
     if text is None:
         return False
     until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)
     return until is None or at < until
 
 
-def is_requested_by_user(slot: str, state: ReplayState) -> bool:
-    """Return whether a user's request counts, which it does outside the windows of a schedule too."""
-    is_stored = stored_requests(slot, state).keys() & {"on", "scripts", "untested"}
-    is_applied = any(
-        claim["spec"]["request"]["call"] == "Manual" for claim in filter(requests_machine, state.claims(slot))
+def may_be_requested_by_user(slot: str, at: datetime, state: ReplayState) -> bool:
+    """Return whether a user may have a request, which counts outside the windows of a schedule too."""
+    user = state.user_requests[slot]
+    text = annotations(state.objects.get(("slot", slot))).get(StoredRequests.annotation)
+    is_unreadable = text is not None and StoredRequests.parse(text) is None
+    return bool(user.possible(at)) or user.untested or is_unreadable or _power_test(slot, state) is not None
+
+
+def listed_sources(claim: JsonObject) -> set[str]:
+    """Return the sources of the requests that a claim lists, or its first source while it lists none."""
+    entries = (claim.get("status") or {}).get("requests") or ()
+    sources = {entry["source"] for entry in entries} or {claim["spec"]["request"]["call"]}
+    return sources | {"IncreaseSize"} if names.ANNOTATION_AUTOSCALER_REQUEST in annotations(claim) else sources
+
+
+def starts_deletion(change: ObjectChange) -> bool:
+    was_deleting = change.before is None or is_deleting(change.before)
+    return not was_deleting and (change.after is None or is_deleting(change.after))
+
+
+def is_by_operator(change: ObjectChange, state: ReplayState) -> bool:
+    """Return whether the operator made a change. The response to an immediate deletion has no resourceVersion."""
+    deletes = (write.json for write in state.history.requests if write.method == "DELETE" and write.status < 300)
+    return bool(state.author(change)) or (
+        change.deleted and any((body.get("preconditions") or {}).get("uid") == change.uid for body in deletes)
     )
-    return bool(is_stored) or is_applied or PowerTest.annotation in annotations(state.objects.get(("slot", slot)))
+
+
+def _track_user_requests(change: ObjectChange, state: ReplayState) -> None:
+    if change.kind == "claim":
+        _track_users_claim(change, state)
+    elif change.kind == "slot" and change.after is None:
+        state.user_requests.pop(change.name, None)
+    elif change.kind == "slot":
+        before, after = (annotations(body).get(StoredRequests.annotation) for body in (change.before, change.after))
+        if before != after and state.author(change):
+            state.user_requests[change.name].on_operator_write(read_record(change.after))
+        elif before != after:
+            state.user_requests[change.name].on_user_write(read_record(change.after), change.at)
+    # A reclaim ends *on*, unless it is over before the operator sees it.
+    for slot, user in state.user_requests.items():
+        if ON in user.ends and (reclaims(slot, state) or has_pending_request(slot, state)):
+            user.in_doubt.add(ON)
+
+
+def _track_users_claim(change: ObjectChange, state: ReplayState) -> None:
+    claim = change.after or change.before
+    user, expiry = state.user_requests[claim["spec"]["slotRef"]["name"]], claim["spec"].get("expiresAt")
+    if starts_deletion(change) and not is_by_operator(change, state):
+        is_by_user = annotations(claim).get(names.ANNOTATION_END_REASON, "DeletedByHand") == "DeletedByHand"
+        if not (is_committed(change.before) and requests_machine(change.before)):
+            user.in_doubt |= user.ends.keys()  # The claim may be gone before the operator has recorded it.
+        elif is_by_user:
+            user.ends, user.untested = {}, False
+    elif change.created:
+        if claim["spec"]["request"]["call"] == "Manual" and names.ANNOTATION_CREATE_ID not in annotations(claim):
+            user.on_applied_claim(change.uid, parse_timestamp(expiry), change.at)
+    elif user.applied_uid == change.uid and requests_machine(claim) and not state.author(change):
+        is_changed = expiry != change.before["spec"].get("expiresAt")
+        if is_changed:
+            user.on_applied_claim(change.uid, parse_timestamp(expiry), change.at)

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 _REACTION_TIME: Final = timedelta(seconds=5)
 """How long the operator may need to notice a change on a busy test machine."""
-_REQUEST_KINDS: Final = frozenset({"claim", "schedule", "group", "reclaim"})
+_REQUEST_KINDS: Final = frozenset({"claim", "schedule", "group", "reclaim", "slot"})
 
 
 def _powers_off(entry: RecordEntry, state: ReplayState) -> bool:
@@ -113,7 +113,7 @@ class UnsuspendMonitor(GroundTruthMonitor):
 class NoPowerCycleWhileRequested(UnsuspendMonitor):
     """A machine is not powered off and on again if it was requested the whole time.
 
-    A failed startup, the kill switch and a user who deletes the claim each interrupt the request.
+    A failed startup, *off*, the kill switch and a user who deletes the claim each interrupt the request.
     """
 
     guarantee = "S14"
@@ -146,7 +146,7 @@ class NoPowerCycleWhileRequested(UnsuspendMonitor):
 class NoCommandWithoutReason(UnsuspendMonitor):
     """No Job is unsuspended after its reason has ended or while its pool is frozen.
 
-    The reason for a startup is a claim that is active, has not expired and is allowed by the slot's schedule. It
+    The reason for a startup is an active claim with a request that has not ended and is not overruled. It
     does not apply during a power cut. The reason for a shutdown is that nothing requests the running machine. If the
     reason ends while the Job's pod is still starting, the Job must not send its command.
     """

@@ -15,17 +15,19 @@ from harness.monitors.base import (
     Monitor,
     annotations,
     conditions,
+    is_by_operator,
     is_committed,
     is_deleting,
     is_in_effect,
-    is_kept_off,
-    is_requested_by_user,
-    parse_timestamp,
+    is_required_off,
+    listed_sources,
+    may_be_requested_by_user,
     phase,
     reclaims,
     requests_machine,
+    starts_deletion,
 )
-from harness.monitors.schedules import WindowTracker, deleted_by_operator
+from harness.monitors.schedules import WindowTracker
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_autoscaler.slot.freeze import Freeze
@@ -56,12 +58,10 @@ class MachineFacts:
         shutdown_sent: A Job sent `off` after the last `on` from a Job.
         had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
         returned_at: When the owner returned the machine to its pool, if that applies to this run.
-        power_off_ordered: A user deleted the last claim or used the kill switch.
+        power_off_ordered: A user deleted the last claim, or ended it with *off*, a power test or the kill switch.
         was_used: The slot has had a claim or a reclaim.
         failed_startup: The last claim failed before it was ready.
         failed_while_running: The last claim failed although its node was Ready.
-        open_ended_claim_lost: The last claim was a manual one without an end, and it lost its machine.
-        skipped_until: The end of a window that the schedule skips because another client deleted the claim.
     """
 
     powered_on_by_operator: bool = False
@@ -76,8 +76,6 @@ class MachineFacts:
     was_used: bool = False
     failed_startup: bool = False
     failed_while_running: bool = False
-    open_ended_claim_lost: bool = False
-    skipped_until: datetime | None = None
 
 
 class GroundTruthMonitor(Monitor):
@@ -108,8 +106,6 @@ class GroundTruthMonitor(Monitor):
             self._on_schedule(entry, state)
         elif entry.kind == "reclaim":
             self._on_reclaim(entry, state)
-        elif entry.kind == "slot" and is_kept_off(entry.name, entry.at, state):
-            self.facts[entry.name].open_ended_claim_lost = False
 
     def _on_command(self, entry: PowerCommand, state: ReplayState) -> None:
         facts = self.facts[entry.machine]
@@ -163,41 +159,33 @@ class GroundTruthMonitor(Monitor):
             was_ready = node_ready(slot, state) == "True" or any(map(_is_idle, state.claims(slot)))
             facts.claimed_while_ready = was_ready and _is_last_command_manual(slot, state)
             facts.power_off_ordered = facts.failed_startup = False
-            facts.failed_while_running = facts.open_ended_claim_lost = False
-            if claim["spec"]["request"]["call"] == "Manual":
-                facts.skipped_until = None
+            facts.failed_while_running = False
         elif not requests_machine(entry.before):
             return
-        elif _starts_deletion(entry) and is_by_operator(entry, state) and is_kept_off(slot, entry.at, state):
+        elif starts_deletion(entry) and is_by_operator(entry, state) and is_required_off(slot, entry.at, state):
             facts.power_off_ordered = True
-        elif _starts_deletion(entry) and not is_by_operator(entry, state):
-            by_user = annotations(claim).get(names.ANNOTATION_END_REASON) not in _AUTOSCALER_REASONS
-            facts.power_off_ordered |= by_user
-            window = self._windows.for_slot(slot, entry.at, state)
-            if window is not None and window.open and (by_user or claim["spec"]["request"]["call"] == "Schedule"):
-                facts.skipped_until = window.until or entry.at + timedelta(days=1)
+        elif starts_deletion(entry) and not is_by_operator(entry, state):
+            facts.power_off_ordered |= annotations(claim).get(names.ANNOTATION_END_REASON) not in _AUTOSCALER_REASONS
         elif phase(claim) == "failed" and claim["status"].get("reason") not in {"Superseded", "EmergencyReclaim"}:
             facts.failed_startup = phase(entry.before) != "ready"
             facts.failed_while_running = state.power.get(slot) == "up" and node_ready(slot, state) == "True"
-            is_open_ended = claim["spec"]["request"]["call"] == "Manual" and "expiresAt" not in claim["spec"]
-            facts.open_ended_claim_lost = is_open_ended and not facts.failed_startup
 
     def _on_schedule(self, entry: ObjectChange, state: ReplayState) -> None:
         spec = (entry.after or entry.before or {})["spec"]
         slot = (spec.get("slotRef") or {}).get("name", "")
         facts = self.facts[slot]
         if spec.get("killSwitch"):
-            facts.power_off_ordered, facts.open_ended_claim_lost = True, False
+            facts.power_off_ordered = True
         if entry.deleted and spec.get("killIfCommands") and state.is_on(slot):
             facts.had_owner = True
 
     def _on_reclaim(self, entry: ObjectChange, state: ReplayState) -> None:
         facts = self.facts[entry.name]
-        facts.was_used, facts.open_ended_claim_lost = True, False
+        facts.was_used = True
         self._remember_reclaimed_boot(entry.name, state)
-        if _starts_deletion(entry) and not is_by_operator(entry, state):
+        if starts_deletion(entry) and not is_by_operator(entry, state):
             facts.reclaimed_boot_id = ""
-        if _starts_deletion(entry) and entry.before is not None:
+        if starts_deletion(entry) and entry.before is not None:
             ends_by_itself = entry.before["spec"].get("source") == "PowerButton" and is_by_operator(entry, state)
             if not ends_by_itself and state.is_on(entry.name):
                 facts.returned_at, facts.shutdown_sent = entry.at, False
@@ -209,7 +197,7 @@ class GroundTruthMonitor(Monitor):
 
     def is_power_off_ordered(self, slot: str, state: ReplayState) -> bool:
         """Return whether a user wants the machine off, regardless of who powered it on and what requests it."""
-        return self.facts[slot].power_off_ordered or _has_kill_switch(slot, state)
+        return self.facts[slot].power_off_ordered or has_kill_switch(slot, state)
 
     def is_outside_window(self, slot: str, at: datetime, state: ReplayState) -> bool:
         """Return whether the slot has a schedule that allows no claims now."""
@@ -221,36 +209,39 @@ class GroundTruthMonitor(Monitor):
     def why_claim_ended(self, claim: JsonObject, at: datetime, state: ReplayState) -> str:
         """Return why the claim should no longer power its machine on, or "" if it should."""
         slot = claim["spec"]["slotRef"]["name"]
-        expires_at = parse_timestamp(claim["spec"].get("expiresAt"))
-        window = self._windows.for_slot(slot, at, state)
+        window, sources = self._windows.for_slot(slot, at, state), listed_sources(claim)
         if not requests_machine(claim):
             return "its claim has ended"
-        if expires_at is not None and expires_at <= at:
-            return "its claim has expired"
-        if _has_kill_switch(slot, state) or is_kept_off(slot, at, state):
+        if has_kill_switch(slot, state) or is_required_off(slot, at, state):
             return "the kill switch is on, or it is kept off"
-        if claim["spec"]["request"]["call"] == "Schedule" and (window is None or window.open is False):
-            return "its window has closed"
-        if self.is_outside_window(slot, at, state) and not is_requested_by_user(slot, state):
-            return "the slot's window has closed"
-        return ""
+        if may_be_requested_by_user(slot, at, state):
+            return ""
+        ended = {"Manual", "Script", *(("Schedule",) if window is None or window.open is False else ())}
+        if sources <= ended and not self.window_requester(slot, at, state):
+            return "its requests have ended"
+        return "the slot's window has closed" if self.is_outside_window(slot, at, state) else ""
+
+    def window_requester(self, slot: str, at: datetime, state: ReplayState) -> str:
+        """Return the schedule whose open window requests the machine, or ""."""
+        window = self._windows.for_slot(slot, at, state)
+        keeps_on = window is not None and window.open and window.body["spec"].get("mode") != "OnDemand"
+        return f"schedule {window.machine.name}" if keeps_on else ""
 
     def requester(self, slot: str, at: datetime, state: ReplayState) -> str:
         """Return what requires the machine to stay on, or "" if it may be powered off."""
         facts = self.facts[slot]
-        if self.is_power_off_ordered(slot, state) or facts.failed_startup or reclaims(slot, state):
+        if has_kill_switch(slot, state) or facts.failed_startup or reclaims(slot, state):
             return ""
-        if is_shed(slot, state) or is_kept_off(slot, at, state):
+        if is_shed(slot, state) or is_required_off(slot, at, state):
+            return ""
+        if state.user_requests[slot].waking(at):
+            return "a user"
+        if facts.power_off_ordered:
             return ""
         for claim in state.claims(slot):
             if not self.why_claim_ended(claim, at, state):
                 return f"claim {claim['metadata']['name']}"
-        window = self._windows.for_slot(slot, at, state)
-        if window is None:
-            return "a manual claim without an end" if facts.open_ended_claim_lost else ""
-        is_skipped = facts.skipped_until is not None and at < facts.skipped_until
-        keeps_on = window.open and window.body["spec"].get("mode") != "OnDemand" and not is_skipped
-        return f"schedule {window.machine.name}" if keeps_on else ""
+        return self.window_requester(slot, at, state)
 
 
 def node_of(slot: str, state: ReplayState) -> JsonObject | None:
@@ -306,7 +297,7 @@ def _is_last_command_manual(slot: str, state: ReplayState) -> bool:
     return [command.sender for command in state.commands if command.machine == slot][-1:] == [MANUAL_SENDER]
 
 
-def _has_kill_switch(slot: str, state: ReplayState) -> bool:
+def has_kill_switch(slot: str, state: ReplayState) -> bool:
     return any(body["spec"].get("killSwitch") for body in _schedules(slot, state))
 
 
@@ -317,13 +308,3 @@ def _boot_id(node: JsonObject | None) -> str:
 def _is_idle(claim: JsonObject) -> bool:
     conditions = claim["status"].get("conditions", ()) if phase(claim) == "ready" else ()
     return any((entry["type"], entry["status"]) == ("Idle", "True") for entry in conditions)
-
-
-def _starts_deletion(entry: ObjectChange) -> bool:
-    was_deleting = entry.before is None or is_deleting(entry.before)
-    return not was_deleting and (entry.after is None or is_deleting(entry.after))
-
-
-def is_by_operator(change: ObjectChange, state: ReplayState) -> bool:
-    """Return whether the operator made a change, which may be a deletion."""
-    return bool(state.author(change)) or (change.deleted and deleted_by_operator(change.uid, state))

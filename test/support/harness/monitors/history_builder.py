@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import itertools
+import json
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
@@ -11,9 +12,9 @@ from harness.faults.injector import WriteRequest
 from harness.monitors import RunHistory, TargetRead, check
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from harness.monitors import Monitor
@@ -101,18 +102,21 @@ class HistoryBuilder:
         phase: str = "",
         *,
         committed: bool = False,
-        schedule_uid: str = "",
         call: str = "IncreaseSize",
+        by: str = MANAGER,
         **spec: Any,
     ) -> HistoryBuilder:
         """Create or update a claim for the slot. A new claim has no phase."""
-        annotations = {ANNOTATION_MACHINE_UID: schedule_uid} if schedule_uid else None
         finalizers = [names.FINALIZER_MACHINE] if committed else []
         status: JsonObject = {"phase": phase, "attempt": 1} if phase else {"attempt": 1}
         if ("claim", name) not in self._objects:
             spec["request"] = {"call": call}
         fields = {"spec": {"slotRef": {"name": "m"}, **spec}, "status": status}
-        return self.put("claim", name, **fields, finalizers=finalizers, annotations=annotations)
+        return self.put("claim", name, **fields, finalizers=finalizers, by=by)
+
+    def store(self, *, by: str = "", **record: Any) -> HistoryBuilder:
+        """Write the slot's stored requests. By default, a user does that."""
+        return self.put("slot", "m", by=by, annotations={StoredRequests.annotation: json.dumps(record)})
 
     def schedule(self, schedule: JsonObject, **spec: Any) -> HistoryBuilder:
         """Create or update the slot's ScheduledMachine, with no grace period or drain time."""
@@ -123,7 +127,7 @@ class HistoryBuilder:
 
     def scheduled_claim(self, name: str, phase: str = "ready") -> HistoryBuilder:
         """Create or update a claim that belongs to the ScheduledMachine."""
-        return self.claim(name, phase, committed=bool(phase), schedule_uid="uid-hours")
+        return self.claim(name, phase, committed=bool(phase), call="Schedule")
 
     def job(self, name: str, kind: str, *, owner: str = "", slot: str = "m") -> HistoryBuilder:
         """Create a suspended lifecycle Job."""

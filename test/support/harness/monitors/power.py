@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import (
     Monitor,
@@ -13,6 +13,7 @@ from harness.monitors.base import (
     has_pending_request,
     is_deleting,
     is_finished,
+    is_required_off,
     is_suspended,
     job_slot,
     job_type,
@@ -21,7 +22,7 @@ from harness.monitors.base import (
     requests_machine,
     unsuspended_job,
 )
-from harness.monitors.ground_truth import is_shed
+from harness.monitors.ground_truth import has_kill_switch, is_frozen, is_shed, ups_state
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES
@@ -33,6 +34,9 @@ if TYPE_CHECKING:
 
     from harness.monitors.base import ReplayState
     from harness.record import RecordEntry
+
+_REACTION_TIME: Final = timedelta(seconds=5)
+_USER_KINDS: Final = frozenset({"claim", "slot", "schedule"})
 
 
 class NoPowerOffWhileClaimed(Monitor):
@@ -109,20 +113,44 @@ class OneOperationAtATime(Monitor):
 
 
 class WakesOnlyWhileClaimed(Monitor):
-    """A wake Job is created only for a claimed machine that has no other Job and is not reclaimed."""
+    """A wake Job only powers on. It is created only for a claimed machine that has no other Job and may start now.
+
+    With threads, another client's change or a power cut can arrive just after the operator's last check.
+    """
 
     guarantee = "S22"
 
+    def __init__(self) -> None:
+        self._changed_at: datetime | None = None
+
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        job = entry.after if isinstance(entry, ObjectChange) and entry.kind == "job" and entry.created else None
-        if job is None or job_type(job) != names.JOB_TYPE_WAKE or not state.history.single_threaded:
+        if isinstance(entry, PowerCommand) and is_wake(entry, state) and entry.command == "off":
+            yield f"wake Job {entry.sender} powered {entry.machine} off"
+        if not isinstance(entry, ObjectChange):
             return
-        slot = job_slot(job)
-        others = (other for other in state.all("job") if other is not job and job_slot(other) == slot)
-        if any(job_type(other) in LIFECYCLE_JOB_TYPES and not is_finished(other) for other in others):
-            yield f"Job {entry.name} was created while another Job of slot {slot} runs"
-        if reclaims(slot, state) or not any(map(requests_machine, state.claims(slot))):
-            yield f"Job {entry.name} was created although {slot} is reclaimed or has no claim"
+        if entry.kind in {"group", "reclaim"} or (entry.kind in _USER_KINDS and not state.author(entry)):
+            self._changed_at = entry.at
+        if entry.kind != "job" or not entry.created or job_type(entry.after) != names.JOB_TYPE_WAKE:
+            return
+        slot = job_slot(entry.after)
+        for other in state.all("job"):
+            is_rival = other is not entry.after and job_slot(other) == slot and not is_finished(other)
+            if is_rival and job_type(other) in {*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_WAKE}:
+                yield f"Job {entry.name} was created while Job {other['metadata']['name']} runs"
+        may_have_raced = self._changed_at is not None and entry.at <= self._changed_at + _REACTION_TIME
+        if (state.history.single_threaded or not may_have_raced) and (reason := _why_no_wake(slot, entry.at, state)):
+            yield f"Job {entry.name} was created although {slot} {reason}"
+
+
+def _why_no_wake(slot: str, at: datetime, state: ReplayState) -> str:
+    objections = {
+        "has no claim": not any(map(requests_machine, state.claims(slot))),
+        "is reclaimed": bool(reclaims(slot, state)),
+        "is frozen": is_frozen(slot, at, state),
+        "has a power cut": ups_state(slot, state) in {"OnBattery", "Shedding", "Recovering"},
+        "is required to be off": is_required_off(slot, at, state) or has_kill_switch(slot, state),
+    }
+    return next((text for text, applies in objections.items() if applies), "")
 
 
 def is_wake(command: PowerCommand, state: ReplayState) -> bool:

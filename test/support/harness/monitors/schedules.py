@@ -13,17 +13,16 @@ from typing import TYPE_CHECKING, Final
 from harness.monitors.base import (
     Monitor,
     annotations,
-    ended_by_reclaim,
-    is_committed,
+    is_by_operator,
     is_deleting,
-    is_kept_off,
-    is_requested_by_user,
-    parse_timestamp,
+    is_required_off,
+    listed_sources,
+    may_be_requested_by_user,
+    release_reason,
     requests_machine,
 )
 from harness.record import ObjectChange, PowerChange
-from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.grace import DEFAULT_TIMEOUT, drain_timeout
@@ -134,7 +133,7 @@ class OffOutsideWindow(Monitor):
             window = self._windows.for_slot(machine, now, state)
             if window is None:
                 continue
-            if _is_exempt(machine, window, state):
+            if _is_exempt(machine, window, now, state):
                 self._on_since[machine] = now
             overrun_start = max(window.since, since)
             if (
@@ -146,11 +145,11 @@ class OffOutsideWindow(Monitor):
                 yield f"machine {machine} is still on, {(now - overrun_start).total_seconds():.0f} s after its window"
 
 
-def _is_exempt(machine: str, window: WindowState, state: ReplayState) -> bool:
+def _is_exempt(machine: str, window: WindowState, now: datetime, state: ReplayState) -> bool:
     reclaimed = any(body["spec"]["slotRef"]["name"] == machine for body in state.all("reclaim"))
     return reclaimed or any(
-        is_requested_by_user(machine, state)
-        or (window.machine.spec.allows_claims_outside_windows and not _schedule_uid(claim))
+        may_be_requested_by_user(machine, now, state)
+        or (window.machine.spec.allows_claims_outside_windows and listed_sources(claim) != {"Schedule"})
         for claim in filter(requests_machine, state.claims(machine))
     )
 
@@ -163,54 +162,29 @@ def _max_shutdown_time(machine: ScheduledMachine, state: ReplayState) -> timedel
 
 
 class NoClaimLeftBehind(Monitor):
-    """After a ScheduledMachine is deleted, none of its claims still requests a machine."""
+    """A slot without a ScheduledMachine gets no claim for a schedule, and does not keep one."""
 
     guarantee = "H2"
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if not isinstance(entry, ObjectChange):
-            return
-        may_orphan_a_claim = entry.created if entry.kind == "claim" else entry.deleted
-        if may_orphan_a_claim:
-            yield from self._orphaned_claims(state)
+        if isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.created and state.author(entry):
+            yield from self._check([entry.after], state)
 
     def end(self, state: ReplayState) -> Iterator[str]:
-        yield from self._orphaned_claims(state)
+        yield from self._check(state.all("claim"), state)
 
-    def _orphaned_claims(self, state: ReplayState) -> Iterator[str]:
-        schedule_uids = {schedule["metadata"]["uid"] for schedule in state.all("schedule")}
-        for claim in state.all("claim"):
-            if _schedule_uid(claim) and _schedule_uid(claim) not in schedule_uids and requests_machine(claim):
+    def _check(self, claims: list[JsonObject], state: ReplayState) -> Iterator[str]:
+        scheduled = {_slot_name(schedule) for schedule in state.all("schedule")}
+        for claim in filter(requests_machine, claims):
+            if "Schedule" in listed_sources(claim) and claim["spec"]["slotRef"]["name"] not in scheduled:
                 yield f"claim {claim['metadata']['name']} requests a machine for a deleted ScheduledMachine"
 
 
-class OneClaimPerWindow(Monitor):
-    """A schedule creates a new claim only after its previous claim has ended and released the machine.
-
-    A previous claim that ended because of a reclaim may still have its finalizer. So may the predecessor in a handover.
-    """
-
-    guarantee = "H3"
-
-    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if not isinstance(entry, ObjectChange) or entry.kind != "claim" or not entry.created or entry.after is None:
-            return
-        schedule = _schedule_uid(entry.after)
-        if not schedule:
-            return
-        for other in state.claims(entry.after["spec"]["slotRef"]["name"]):
-            if other is entry.after or _schedule_uid(other) != schedule:
-                continue
-            may_keep_finalizer = ended_by_reclaim(other) or names.ANNOTATION_REPLACES in annotations(entry.after)
-            if requests_machine(other) or (is_committed(other) and not may_keep_finalizer):
-                yield f"claim {entry.name} was created while {other['metadata']['name']} had the machine"
-
-
 class ClaimKeptDuringWindow(Monitor):
-    """The operator does not delete a slot's claim while the window is open. Users and the autoscaler may.
+    """The operator does not release a slot's claim while an open window requests the machine. A user may.
 
-    The operator may delete a duplicate claim, an expired, idle or shed claim, and that of a deleted or kept-off slot.
-    In the mode OnDemand, a host's claim is idle when its dependents are no longer requested.
+    It may release a duplicate claim, and the claim of a slot that is deleted, shed or required to be off.
+    In the mode OnDemand, the window requests nothing, but it is not the reason for a release either.
     A claim can also fail, for example when its startup fails or its machine disappears.
     """
 
@@ -221,40 +195,19 @@ class ClaimKeptDuringWindow(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         self._windows.all(entry.at, state)
-        if not isinstance(entry, ObjectChange) or entry.kind != "claim" or entry.before is None:
-            return
-        if not requests_machine(entry.before) or not (entry.deleted or is_deleting(entry.after or {})):
+        if (reason := release_reason(entry)) in {"", "UpsShed"} or not is_by_operator(entry, state):
             return
         slot = entry.before["spec"]["slotRef"]["name"]
         window = self._windows.for_slot(slot, entry.at, state)
+        if window is None or not window.open or entry.at < window.since + _SLACK:
+            return
         slot_exists = ("slot", slot) in state.objects and not is_deleting(state.objects["slot", slot])
-        other_claims = [claim for claim in state.claims(slot) if requests_machine(claim)]
-        is_open = window is not None and window.open and entry.at >= window.since + _SLACK
-        expires_at = parse_timestamp(entry.before["spec"].get("expiresAt"))
-        is_open = is_open and not is_kept_off(slot, entry.at, state)
-        if not is_open or not slot_exists or other_claims or (expires_at is not None and expires_at <= entry.at):
+        if not slot_exists or is_required_off(slot, entry.at, state) or any(map(requests_machine, state.claims(slot))):
             return
-        reason, call = (
-            annotations(entry.before).get(names.ANNOTATION_END_REASON),
-            entry.before["spec"]["request"]["call"],
-        )
-        if reason in {"UpsShed", "Idle"} or (
-            (call, reason) == ("Dependency", "Expired") and window.body["spec"].get("mode") == "OnDemand"
+        if window.body["spec"].get("mode") != "OnDemand" or (
+            reason == "ScheduleEnded" and "Schedule" not in listed_sources(entry.before)
         ):
-            return
-        if state.author(entry) or (entry.deleted and deleted_by_operator(entry.uid, state)):
             yield f"claim {entry.name} was ended by a manager while its window is open"
-
-
-def deleted_by_operator(uid: str, state: ReplayState) -> bool:
-    """Return whether a manager sent the DELETE. The response to an immediate deletion has no resourceVersion."""
-    deletes = (write.json for write in state.history.requests if write.method == "DELETE" and write.status < 300)
-    return any((body.get("preconditions") or {}).get("uid") == uid for body in deletes)
-
-
-def _schedule_uid(claim: JsonObject) -> str:
-    """Return the UID of the ScheduledMachine that created a claim, or ""."""
-    return annotations(claim).get(ANNOTATION_MACHINE_UID, "")
 
 
 def _slot_name(schedule: JsonObject) -> str:

@@ -6,7 +6,7 @@ import json
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from harness.monitors.base import Monitor, requests_machine
+from harness.monitors.base import Monitor, listed_sources, requests_machine
 from harness.record import ObjectChange
 
 if TYPE_CHECKING:
@@ -43,10 +43,8 @@ class TargetSizeMatchesClaims(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if isinstance(entry, ObjectChange) and entry.kind in {"claim", "slot"}:
-            specs = (claim["spec"] for claim in state.all("claim") if requests_machine(claim))
-            claimed = {
-                spec["slotRef"]["name"] for spec in specs if spec.get("request", {}).get("call") not in _BACKGROUND
-            }
+            live = filter(requests_machine, state.all("claim"))
+            claimed = {claim["spec"]["slotRef"]["name"] for claim in live if not listed_sources(claim) <= _BACKGROUND}
             slots = {slot["metadata"]["name"] for slot in state.all("slot")}
             nodes = {slot for slot in claimed & slots if not state.is_standalone(slot)}
             self._counts.append(_Counts(entry.at, len(nodes), len(slots)))

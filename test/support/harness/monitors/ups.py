@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from harness.monitors.base import (
-    annotations,
-    is_kept_off,
+    is_required_off,
     job_slot,
     job_type,
-    parse_timestamp,
+    listed_sources,
     reclaims,
     release_reason,
 )
 from harness.monitors.decisions import UnsuspendMonitor
 from harness.monitors.ground_truth import GroundTruthMonitor, is_frozen, is_on_battery, is_shed, ups_state
+from harness.monitors.user_requests import read_record
 from harness.record import ObjectChange
 from homelab_api import names
 
@@ -62,53 +62,39 @@ class NoClaimOrShutdownBeforeResume(UnsuspendMonitor):
             yield f"Job {job['metadata']['name']} was unsuspended although power is back"
 
 
-class ShedClaimsReturn(GroundTruthMonitor):
-    """A manual or adopted claim that was shed is created again, with the same expiry.
-
-    The exceptions are a claim that would have ended in the meantime, and one that a user has discarded or replaced.
-    """
+class ShedMachinesReturn(GroundTruthMonitor):
+    """A machine that was shed gets a claim again if a user still requests it, or if it is still adopted."""
 
     guarantee = "U3"
 
     def __init__(self) -> None:
         super().__init__()
-        self._shed: dict[str, JsonObject] = {}
+        self._shed: set[str] = set()
+        self._adopted: set[str] = set()
 
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if release_reason(entry) == "UpsShed" and entry.before["spec"]["request"]["call"] in {"Manual", "Adopt"}:
-            self._shed[entry.before["spec"]["slotRef"]["name"]] = entry.before
+        if release_reason(entry) == "UpsShed":
+            self._shed.add(slot := entry.before["spec"]["slotRef"]["name"])
+            if "Adopt" in listed_sources(entry.before):
+                self._adopted.add(slot)
         elif isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.created:
-            shed = self._shed.pop(entry.after["spec"]["slotRef"]["name"], None)
-            is_due = shed is not None and not self._would_have_ended(shed, entry.at, state)
-            if is_due and state.author(entry) and _request(shed) != _request(entry.after):
-                yield f"claim {entry.name} is {_request(entry.after)}, but the shed claim was {_request(shed)}"
-        elif _is_discarded_by_user(entry, state):
-            self._shed.pop(entry.name, None)
-        self._shed = {
-            slot: claim for slot, claim in self._shed.items() if not self._would_have_ended(claim, entry.at, state)
-        }
+            self._shed.discard(entry.after["spec"]["slotRef"]["name"])
+        elif isinstance(entry, ObjectChange) and entry.kind == "slot":
+            is_unclaimed = not state.author(entry) and not read_record(entry.after).adopted
+            if is_unclaimed:
+                self._adopted.discard(entry.name)
+        self._adopted = {slot for slot in self._adopted & self._shed if not self._ends_adoption(slot, entry.at, state)}
+        return iter(())
 
-    def _would_have_ended(self, claim: JsonObject, at: datetime, state: ReplayState) -> bool:
-        slot, expires_at = claim["spec"]["slotRef"]["name"], parse_timestamp(claim["spec"].get("expiresAt"))
-        obeys_window = not is_shed(slot, state) and claim["spec"]["request"]["call"] != "Manual"
-        return (
-            (expires_at is not None and expires_at <= at)
-            or (obeys_window and self.is_outside_window(slot, at, state))
-            or bool(reclaims(slot, state))
-            or is_kept_off(slot, at, state)
-            or self.is_power_off_ordered(slot, state)
-        )
+    def _ends_adoption(self, slot: str, at: datetime, state: ReplayState) -> bool:
+        return self._is_overruled(slot, at, state) or self.is_outside_window(slot, at, state)
+
+    def _is_overruled(self, slot: str, at: datetime, state: ReplayState) -> bool:
+        return bool(reclaims(slot, state)) or is_required_off(slot, at, state) or self.is_power_off_ordered(slot, state)
 
     def end(self, state: ReplayState) -> Iterator[str]:
-        del state
-        yield from (f"claim {claim['metadata']['name']} was shed and never restored" for claim in self._shed.values())
-
-
-def _request(claim: JsonObject) -> str:
-    return f"{claim['spec']['request']['call']} until {claim['spec'].get('expiresAt', 'it is released')}"
-
-
-def _is_discarded_by_user(entry: RecordEntry, state: ReplayState) -> bool:
-    if not isinstance(entry, ObjectChange) or entry.kind != "slot" or state.author(entry):
-        return False
-    return False
+        at = state.history.ended_at
+        for slot in sorted(self._shed):
+            is_requested = slot in self._adopted or state.user_requests[slot].waking(at)
+            if is_requested and not self._is_overruled(slot, at, state):
+                yield f"machine {slot} was shed and got no new claim"

@@ -9,21 +9,20 @@ from harness.monitors.base import (
     Monitor,
     annotations,
     conditions,
+    is_by_operator,
     is_committed,
     is_deleting,
-    owner_uid,
+    listed_sources,
     phase,
     reclaims,
     release_reason,
     requests_machine,
 )
 from harness.monitors.decisions import needs_eviction
-from harness.monitors.ground_truth import GroundTruthMonitor, group_of, is_by_operator, is_shed, node_of
-from harness.monitors.power import sent_nothing
+from harness.monitors.ground_truth import GroundTruthMonitor, group_of, is_shed, node_of
 from harness.record import ObjectChange
 from homelab_api import names
 from homelab_api.v2alpha1 import Maintenance
-from homelab_autoscaler.slot.power_test import PowerTest
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -69,8 +68,7 @@ class IdleReleaseSparesNeededPods(GroundTruthMonitor):
 class WakesOnlyForPod(Monitor):
     """Wake on demand claims a machine only for a pod that runs on it or names it, or for a pending pod that may use it.
 
-    It also cancels an idle release whose shutdown the running machine has refused. A power test restores the claim
-    that it has released.
+    A pool with a `minSize` needs no pod.
     """
 
     guarantee = "W2"
@@ -79,30 +77,14 @@ class WakesOnlyForPod(Monitor):
         if not _creates_claim(entry, "WakeOnDemand"):
             return
         slot = entry.after["spec"]["slotRef"]["name"]
-        if "WakeOnDemand" in annotations(state.objects["slot", slot]).get(PowerTest.annotation, ""):
-            return
         spec, node_name = group_of(slot, state)["spec"], state.objects["slot", slot]["spec"].get("kubernetesNodeName")
         wakes_for = spec["wakeOnDemand"].get("pods", "All") if "wakeOnDemand" in spec else None
         hostnames = {"All": {node_name, None}, "Pinned": {node_name}, None: set()}[wakes_for]
         pending = (pod for pod in state.all("pod") if not pod["spec"].get("nodeName"))
         pods = [*_pods_on(slot, state), *(pod for pod in pending if _pinned_to(pod) in hostnames)]
         is_needed = not state.is_standalone(slot) and any(map(_is_running_workload, pods))
-        if (
-            not spec.get("minSize")
-            and not _has_refused_idle_release(slot, state)
-            and not (is_needed or _pods_that_name(slot, state))
-        ):
+        if not (spec.get("minSize") or is_needed or _pods_that_name(slot, state)):
             yield f"claim {entry.name} was created although no pod needs machine {slot}"
-
-
-def _has_refused_idle_release(slot: str, state: ReplayState) -> bool:
-    idle = {
-        claim["metadata"]["uid"]
-        for claim in state.claims(slot)
-        if annotations(claim).get(names.ANNOTATION_END_REASON) == "Idle"
-    }
-    jobs = (name for name, job in state.known_jobs.items() if owner_uid(job) in idle)
-    return state.is_on(slot) and any(sent_nothing(name, state) for name in jobs)
 
 
 class MaintenanceTakesTurns(Monitor):
@@ -125,11 +107,11 @@ class MaintenanceTakesTurns(Monitor):
         group = group_of(slot, state)
         for other in state.all("claim"):
             other_slot = other["spec"]["slotRef"]["name"]
-            if other is entry.after or other["spec"]["request"]["call"] != "Maintenance":
+            if other is entry.after or listed_sources(other) != {"Maintenance"}:
                 continue
             is_shutting_down = is_committed(other) and phase(other) in ACTIVE_PHASES and state.is_on(other_slot)
-            is_handed_over = any(requests_machine(claim) for claim in state.claims(other_slot) if claim is not other)
-            is_in_wake = (requests_machine(other) or is_shutting_down) and not is_handed_over
+            is_taken_back = any(requests_machine(claim) for claim in state.claims(other_slot) if claim is not other)
+            is_in_wake = (requests_machine(other) or is_shutting_down) and not is_taken_back
             if is_in_wake and group_of(other_slot, state) is group:
                 yield f"claim {entry.name} was created while {other['metadata']['name']} has a machine of the pool"
         after_off = Maintenance.model_validate(group["spec"]["maintenance"]).after_off
