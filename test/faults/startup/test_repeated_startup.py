@@ -1,21 +1,25 @@
-"""A machine is woken although it may still run: during its shutdown, or after a user has shut it down."""
+"""A machine that is wanted and down gets a harmless startup at least once a minute, even if it may still run."""
 
 from datetime import timedelta
+from itertools import pairwise
 
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.ups import BATTERY, MAINS, UPS_SPEC
 from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
+from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Group, Reason
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import claims, reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.job_identity import job_type
 
 SSH = {"ssh": {"host": "m", "secretName": "ssh", "hostKey": f"ssh-ed25519 {'A' * 68}"}}
 ONE_POWER_CYCLE = ["on", "off", "on"]
@@ -178,7 +182,8 @@ def test_machine_that_never_goes_down_gets_the_pod_after_ten_minutes(cluster, ca
     create_pending_pod(cluster.client, "p")
     assert_cordoned_until(cluster, lambda: cluster.seconds >= ended_at + 597, within=600)
     cluster.until("scheduled", lambda: scheduled_on(cluster), within=30)
-    assert (cluster.commands(), card.packets[-1] < ended_at + 300) == (["on", "off"], True)
+    cluster.run(60)
+    assert (cluster.commands(), card.packets[-1] < ended_at + 630) == (["on", "off"], True)
 
 
 @exhaustive
@@ -284,26 +289,6 @@ def test_idle_machine_that_was_only_disconnected_keeps_its_node(cluster, card, s
 
 @exhaustive
 @pytest.mark.usefixtures("card")
-@pytest.mark.parametrize("source", ["pod", "schedule"])
-@pytest.mark.parametrize("obstacle", ["script", "cordon", "running pod", "freeze"])
-def test_machine_without_a_heartbeat_keeps_its_claim_if_a_wake_could_do_harm(cluster, source, obstacle):
-    make_idle(cluster, {} if obstacle == "script" else wake_on_lan_slot_spec())
-    if obstacle == "cordon":
-        cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
-    elif obstacle == "running pod":
-        cluster.create_pod("backup")
-    elif obstacle == "freeze":
-        cluster.annotate(cluster.get(Group, "pool"), Freeze(since=cluster.time.now()).to_annotation())
-    cluster.run(5)
-    cluster.set_behaviour("m", kubelet_hung=True)
-    wait_for_heartbeat_to_expire(cluster)
-    REQUESTS[source](cluster)
-    cluster.run(30)
-    assert ([claim.phase for claim in cluster.claims()], len(cluster.jobs())) == (["ready"], 1)
-
-
-@exhaustive
-@pytest.mark.usefixtures("card")
 @pytest.mark.parametrize("was_busy", [False, True])
 def test_slow_reboot_that_fails_a_wake_is_not_followed_by_a_power_cycle(cluster, was_busy):
     make_idle(cluster, wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None}, idle_timeout="2m")
@@ -378,7 +363,7 @@ def test_machine_that_a_user_boots_after_failed_wakes_is_powered_off_if_it_stays
         cluster.run(120)
         assert cluster.power() == "up"
         cluster.simulated_machine("m").kubelet.agent.set_ready(ready=is_ready)
-    cluster.until("off", lambda: cluster.power() == "off", within=180, step=10)
+    cluster.until("off", lambda: cluster.power() == "off", within=660, step=10)
 
 
 @exhaustive
@@ -393,53 +378,130 @@ def test_machine_that_a_user_boots_after_failed_wakes_gets_no_pod_after_its_powe
     assert_cordoned_until(cluster, lambda: cluster.node().status_unknown, within=180)
 
 
-@exhaustive
-@pytest.mark.parametrize("source", ["pod", "open-ended claim", "timed claim"])
-def test_machine_that_suspends_after_an_outage_that_looked_like_its_resume_is_woken_again(cluster, card, source):
-    begin_shutdown(cluster, sleep="keepNode")
-    expires_at = cluster.time.now().replace(microsecond=0) + timedelta(hours=1) if source == "timed claim" else None
-    if source != "pod":
-        claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), expires_at)
-    create_pending_pod(cluster.client, "p")
-    for is_disconnected in (True, False):
-        card.drops_probes = is_disconnected
-        cluster.run(6)
-    cluster.until("suspended", lambda: cluster.power() == "off", within=90)
-    cluster.until("resumed", lambda: has_returned(cluster), within=75)
-    cluster.run(600)
-    pod = cluster.get(Pod, "p")
-    assert (pod.status.phase, pod.deleting, has_returned(cluster)) == ("Running", False, True)
-    (claim,) = (claim for claim in cluster.claims() if claim.active)
-    assert (claim.spec.request.call == "Manual", claim.spec.expires_at) == (source != "pod", expires_at)
+def claim_until_ready(cluster, name="m", hours=4):
+    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(name), cluster.time.now() + timedelta(hours=hours))
+    cluster.until("ready", lambda: any(c.slot_name == name and c.phase == "ready" for c in cluster.claims()), step=5)
 
 
-@exhaustive
-@pytest.mark.parametrize("is_recent", [True, False])
-@pytest.mark.parametrize("by_user", [False, True])
-def test_disconnected_machine_keeps_its_pod_and_gets_packets_only_after_a_recent_suspend(
-    cluster, card, is_recent, by_user
-):
-    begin_shutdown(cluster, sleep="keepNode", stop_seconds=0)
-    if by_user:
-        REQUESTS["user"](cluster)
-    create_pending_pod(cluster.client, "p")
-    cluster.run(60 if is_recent else 600)
-    card.packets.clear()
-    for is_disconnected in (True, False):
-        cluster.set_behaviour("m", kubelet_hung=is_disconnected)
-        cluster.run(240)
-    assert (bool(card.packets), cluster.get(Pod, "p").deleting, has_returned(cluster)) == (is_recent, False, True)
+def cut_power(cluster, name="m"):
+    cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
 
 
-@exhaustive
+def wake_jobs(cluster):
+    return [job for job in cluster.jobs() if job_type(job) == names.JOB_TYPE_WAKE]
+
+
+@pytest.mark.slow
 @pytest.mark.usefixtures("card")
-@pytest.mark.parametrize(("outage", "survives"), [(600, True), (740, True), (900, False)])
-def test_timed_claim_survives_an_outage_of_one_boot_window_after_a_recent_suspend(cluster, outage, survives):
-    begin_shutdown(cluster, sleep="keepNode", stop_seconds=0)
-    expires_at = cluster.time.now().replace(microsecond=0) + timedelta(hours=1)
-    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), expires_at)
-    cluster.run(60)
+@pytest.mark.parametrize("slot", [wake_on_lan_slot_spec(), redfish_slot_spec("m")], ids=["packet", "BMC"])
+@pytest.mark.parametrize("is_node", [True, False])
+def test_claimed_machine_that_goes_down_is_woken_under_the_same_claim(cluster, slot, is_node):
+    (cluster.add_machine if is_node else cluster.add_standalone_machine)(slot=slot, boot_seconds=30)
+    claim_until_ready(cluster)
+    (claim,) = cluster.claims()
+    for _ in range(2):
+        cut_power(cluster)
+        cluster.until("seen down", lambda: cluster.slot().status.power_state == "off" or cluster.power() != "off", 120)
+        cluster.until("the power-on", lambda: cluster.power() != "off", within=60)
+        cluster.run(150)
+    assert (cluster.commands(), cluster.phase(claim), wake_jobs(cluster)) == (["on"] * 3, "ready", [])
+    claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
+    cluster.until("off", lambda: cluster.power() == "off", within=120, step=5)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("card")
+@pytest.mark.parametrize("announces", [False, True])
+@pytest.mark.parametrize("stop_seconds", [300, 420])
+def test_boot_begins_within_a_minute_of_the_end_of_a_slow_shutdown(cluster, stop_seconds, announces):
+    begin_shutdown(cluster, stop_seconds=stop_seconds, announce_shutdown=announces)
+    create_pending_pod(cluster.client, "p")
+    assert_cordoned_until(cluster, lambda: cluster.power() in {"off", "booting"}, within=stop_seconds + 5)
+    cluster.until("the power-on", lambda: cluster.commands() == ONE_POWER_CYCLE, within=60)
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=30)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("slot", [wake_on_lan_slot_spec(), redfish_slot_spec("m")], ids=["packet", "BMC"])
+def test_idle_machine_that_a_user_shut_down_is_not_woken(cluster, card, slot):
+    shut_down_manually(cluster, slot, idle_timeout="5m")
+    card.packets.clear()
+    cluster.until("no claim", lambda: not cluster.claims(), within=1200, step=30)
+    assert (card.packets, cluster.commands().count("on")) == ([], 1)
+
+
+@pytest.mark.slow
+def test_switch_outage_runs_one_job_at_a_time_for_each_machine_and_powers_nothing_off(cluster, card):
+    machines = "mno"
+    for index, name in enumerate(machines):
+        slot = wake_on_lan_slot_spec(startup={"wakeOnLan": {"mac": f"52:54:00:12:34:0{index}"}})
+        cluster.add_machine(name, slot=slot, on=True)
+        claim_until_ready(cluster, name)
+    cluster.run(120)
+    first_write, card.drops_probes = len(cluster.writes()), True
     for is_disconnected in (True, False):
-        cluster.set_behaviour("m", kubelet_hung=is_disconnected)
-        cluster.run(outage)
-    assert (has_returned(cluster), any(claim.phase == "ready" for claim in cluster.claims())) == (survives, survives)
+        for name in machines:
+            cluster.set_behaviour(name, kubelet_hung=is_disconnected)
+        for _ in range(240 if is_disconnected else 60):
+            cluster.run(5)
+            running = [job.name.split("-")[0] for job in cluster.jobs() if not job.finished]
+            assert len(running) == len(set(running)), cluster.describe()
+    created = {write.change.stored.uid for write in cluster.writes(first_write) if write.resource == "jobs"}
+    assert len(created) <= 3 * 30
+    assert max(later - earlier for earlier, later in pairwise(card.packets)) <= 60
+    assert not any("off" in cluster.commands(name) for name in machines)
+    assert ([claim.phase for claim in cluster.claims() if claim.active], wake_jobs(cluster)) == (["ready"] * 3, [])
+
+
+def freeze(cluster, *, is_set):
+    annotation = Freeze(since=cluster.time.now()).to_annotation()
+    cluster.annotate(cluster.get(Group, "pool"), annotation if is_set else dict.fromkeys(annotation))
+
+
+def run_on_battery(cluster, *, is_set):
+    cluster.apply_group(ups=UPS_SPEC | {"shedAfter": "1h", "resumeAfter": "30s"})
+    cluster.ups.report(BATTERY if is_set else MAINS)
+
+
+def fill_circuit(cluster, *, is_set):
+    if is_set:
+        cluster.add_machine("other", slot={"circuit": {"name": "garage", "maxBooting": 1}}, boot_seconds=200)
+        cluster.create_claim("other")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("obstacle", [freeze, run_on_battery, fill_circuit])
+def test_startup_is_repeated_only_after_what_forbids_a_startup_has_ended(cluster, obstacle):
+    cluster.add_machine(slot=redfish_slot_spec("m") | {"circuit": {"name": "garage", "maxBooting": 1}})
+    claim_until_ready(cluster)
+    obstacle(cluster, is_set=True)
+    cluster.run(5)
+    cut_power(cluster)
+    cluster.run(180)
+    assert cluster.commands() == ["on"]
+    obstacle(cluster, is_set=False)
+    cluster.until("the power-on", lambda: cluster.commands() == ["on", "on"], within=60)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_reclaimed", [True, False])
+def test_no_startup_is_repeated_for_a_reclaimed_machine_or_if_it_could_do_harm(cluster, is_reclaimed):
+    cluster.add_machine(slot=redfish_slot_spec("m") if is_reclaimed else {})
+    claim_until_ready(cluster)
+    if is_reclaimed:
+        reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.slot())
+    cut_power(cluster)
+    cluster.run(300)
+    assert (cluster.commands(), wake_jobs(cluster)) == (["on"], [])
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("card")
+@pytest.mark.parametrize("has_device", [True, False])
+def test_failed_boot_is_followed_by_a_power_cycle_only_if_a_device_controls_the_power(cluster, has_device):
+    slot = redfish_slot_spec("m") if has_device else wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None}
+    cluster.add_machine(slot=slot, never_boots=True)
+    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    cluster.until("the second attempt", lambda: any(claim.status.attempt == 2 for claim in cluster.claims()), step=20)
+    cluster.run(120)
+    assert ("off" in cluster.commands()) == has_device
