@@ -6,6 +6,7 @@ exchange, a fault plan takes a fraction of a second.
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
 import traceback
@@ -192,6 +193,17 @@ class VirtualPool(PoolClient):
                 action()
 
         self._cluster.observe = on_write
+
+    def scale_up_to(self, target: int) -> None:
+        """Act like Cluster Autoscaler, which repeats a failed call."""
+        for _ in range(5):
+            self.pass_time(10)
+            self._restart_if_killed()
+            if self._cluster.target_size() >= target:
+                return
+            with contextlib.suppress(OperatorKilled):
+                self._cluster.increase_size()
+        raise AssertionError(f"the pool does not grow to {target}\n{self._cluster.describe()}")
 
     def pass_time(self, seconds: int) -> None:
         """Advance time by this many seconds."""

@@ -9,6 +9,7 @@ from harness.scenarios.maintenance import MAINTENANCE_SCENARIOS
 from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
+from harness.scenarios.requests import REQUEST_SCENARIOS
 from harness.scenarios.rollouts import ROLLOUT_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
 from harness.scenarios.standalone import STANDALONE_SCENARIOS
@@ -19,6 +20,7 @@ from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
 
 FEATURES = {
     "lifecycle": LIFECYCLE_SCENARIOS,
+    "requests": REQUEST_SCENARIOS,
     "drivers": DRIVER_SCENARIOS,
     "sleep": SLEEP_SCENARIOS,
     "schedules": SCHEDULE_SCENARIOS,

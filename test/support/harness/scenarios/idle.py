@@ -72,7 +72,7 @@ def pod_outlasts_window(pool: VirtualPool, machine: str) -> None:
     pool.until("ready", lambda: any(claim.phase == "ready" for claim in pool.claims()))
     _create_pod(pool, machine)
     schedule.set_override(schedule.override_text(LONG_OVERRIDE, is_open=False))
-    pool.until("the successor is ready", lambda: any(claim.status.stray_pod for claim in pool.claims()))
+    pool.until("the pod keeps the claim", lambda: any(claim.status.stray_pod for claim in pool.claims()))
     pool.client.delete(Pod, "work", pool.slot(machine).namespace)  # Fails if the pod was evicted.
     pool.until("the claim is released", lambda: not any(claim.wants_machine for claim in pool.claims()))
 

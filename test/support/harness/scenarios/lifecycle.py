@@ -13,14 +13,13 @@ from typing import TYPE_CHECKING, Any
 
 from homelab_api import names
 from homelab_api.core import CoreNode, CSINode
-from homelab_api.v2alpha1 import Call, Node
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from harness.pool import PoolClient
-    from homelab_api.v2alpha1 import NodeClaim
 
 READINESS_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
 
@@ -153,22 +152,6 @@ def supersede(pool: PoolClient, machine: str) -> None:
     pool.until(
         "the first claim has no finalizer", lambda: not any(c.name == first.name and c.committed for c in pool.claims())
     )
-
-
-def manual_request_renewed(pool: PoolClient, machine: str) -> None:
-    """A manual claim without an end fails to boot and is renewed, until a user deletes the failed claim."""
-    first = pool.create_claim(machine, Call.MANUAL)
-
-    def failed_renewals() -> list[NodeClaim]:
-        return [
-            claim
-            for claim in pool.claims()
-            if claim.uid != first.uid and claim.status.attempt == 3 and not claim.active
-        ]
-
-    pool.until("the attempts are used up", lambda: bool(failed_renewals()))
-    pool.settle()
-    pool.delete_claim(failed_renewals()[0], "DeletedByHand")
 
 
 def claim_deleted_at_readiness_gate(pool: PoolClient, machine: str) -> None:
@@ -322,7 +305,6 @@ LIFECYCLE_SCENARIOS = (
     Scenario(startup_job_fails_three_times, slot={"startup": "fails"}, settings={"power_off_wait": 0.5}),
     Scenario(node_metadata, before=boot),
     Scenario(configured_metadata, before=boot),
-    Scenario(manual_request_renewed, slot={"startup": "fails"}, virtual_only=True, benign=ACTIVATION_PATHS),
     Scenario(slot_deletion, before=boot, wait_for_end=wait_until_left_on),
     Scenario(slot_deleted_during_drain, before=boot, wait_for_end=wait_until_left_on),
     Scenario(

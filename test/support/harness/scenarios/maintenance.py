@@ -6,10 +6,11 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from harness.scenarios.lifecycle import Scenario
+from harness.scenarios.requests import wait_for_ready_claim
 from harness.scenarios.schedules import wait_until_active_and_ready
 from harness.schedule import ALWAYS_OPEN, ScheduleClient
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def maintenance_wake(pool: VirtualPool, machine: str) -> None:
-    """The machine is booted, and is shut down when its claim expires."""
+    """The machine is booted, and is shut down when the wake ends."""
     _make_overdue(pool, machine)
     _wait_for_end_of_wake(pool, machine)
 
@@ -30,13 +31,13 @@ def maintenance_boot_fails(pool: VirtualPool, machine: str) -> None:
 
 
 def maintenance_extended_by_cordon(pool: VirtualPool, machine: str) -> None:
-    """An upgrade tool's cordon keeps the machine on past the claim's expiry."""
+    """An upgrade tool's cordon keeps the machine on past the end of the wake."""
 
     def set_cordon(*, cordoned: bool) -> None:
         pool.client.patch(CoreNode, f"node-{machine}", None, MergePatch({"spec": {"unschedulable": cordoned or None}}))
 
     _make_overdue(pool, machine)
-    pool.until("the claim has an expiry", lambda: any(claim.spec.expires_at for claim in pool.claims()))
+    wait_for_ready_claim(pool)
     set_cordon(cordoned=True)
     pool.pass_time(150)
     assert [claim.wants_machine for claim in pool.claims()] == [True]
@@ -44,17 +45,28 @@ def maintenance_extended_by_cordon(pool: VirtualPool, machine: str) -> None:
     _wait_for_end_of_wake(pool, machine)
 
 
-def maintenance_hands_over(pool: VirtualPool, machine: str) -> None:
-    """A schedule claims the machine during its wake, and is then deleted."""
+def window_opens_during_maintenance(pool: VirtualPool, machine: str) -> None:
+    """A schedule shares the claim of the wake, and is then deleted."""
     _make_overdue(pool, machine)
-    pool.until("the claim has an expiry", lambda: any(claim.spec.expires_at for claim in pool.claims()))
+    wait_for_ready_claim(pool)
     schedule = ScheduleClient(pool)
     schedule.define(machine, ALWAYS_OPEN)
-    pool.until("handed over", lambda: [c.spec.request.call for c in pool.claims() if c.active] == [Call.SCHEDULE])
     wait_until_active_and_ready(pool, machine)
-    pool.settle()
+    pool.pass_time(150)
+    assert [claim.wants_machine for claim in pool.claims()] == [True]
     schedule.delete()
     pool.until("the ScheduledMachine is gone", lambda: schedule.current is None)
+
+
+def autoscaler_shares_maintenance_claim(pool: VirtualPool, machine: str) -> None:
+    """Cluster Autoscaler requests the machine during its wake, and keeps it on until it scales down."""
+    _make_overdue(pool, machine)
+    wait_for_ready_claim(pool)
+    pool.scale_up_to(1)
+    pool.pass_time(150)
+    (claim,) = pool.claims()
+    assert claim.wants_machine
+    pool.delete_claim(claim)
 
 
 def _make_overdue(pool: VirtualPool, machine: str) -> None:
@@ -84,5 +96,6 @@ MAINTENANCE_SCENARIOS: Final = (
         virtual_only=True,
     ),
     Scenario(maintenance_extended_by_cordon, virtual_only=True),
-    Scenario(maintenance_hands_over, virtual_only=True),
+    Scenario(autoscaler_shares_maintenance_claim, virtual_only=True),
+    Scenario(window_opens_during_maintenance, virtual_only=True),
 )

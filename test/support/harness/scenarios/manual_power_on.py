@@ -33,10 +33,10 @@ def owner_powers_on_after_shutdown(pool: VirtualPool, machine: str) -> None:
 
 
 def kept_on_after_shutdown(pool: VirtualPool, machine: str) -> None:
-    """A user powers the machine on directly after its shutdown. It gets a claim, and is shut down when that expires."""
+    """A user powers the machine on directly after its shutdown. It gets a claim, and is shut down after `keepFor`."""
     del machine
     _power_on_after_shutdown(pool)
-    pool.until("it has an expiring claim", lambda: any(claim.spec.expires_at for claim in pool.claims()))
+    pool.until("it has a new claim", lambda: any(claim.wants_machine for claim in pool.claims()))
 
 
 def owners_machine_does_not_join(pool: VirtualPool, machine: str) -> None:

@@ -53,7 +53,7 @@ def window_reopens_during_grace(pool: PoolClient, machine: str) -> None:
 
 
 def window_reopens_during_drain(pool: PoolClient, machine: str) -> None:
-    """The window reopens during the drain. The machine is handed over to a new claim and stays on."""
+    """The window reopens during the drain. A new claim takes the shutdown back."""
     ScheduleClient(pool).change(nodeDrainTimeout="1h")
     _start_blocked_drain(pool, machine)
     pool.until("the drain has begun", lambda: bool(pool.node(f"node-{machine}").spec.unschedulable))
@@ -62,25 +62,23 @@ def window_reopens_during_drain(pool: PoolClient, machine: str) -> None:
 
 
 def claim_expires_during_window(pool: PoolClient, machine: str) -> None:
-    """A manual claim expires after a window has opened. The machine is handed over to the schedule and stays on."""
+    """A user's claim expires after a window has opened. The same claim keeps the machine on for the schedule."""
     claim = pool.create_claim(machine, Call.MANUAL, expires_at=pool.now() + timedelta(minutes=8))
     pool.until("ready", lambda: pool.phase(claim) == "ready")
     ScheduleClient(pool).define(machine, ALWAYS_OPEN)
-    pool.until("superseded", lambda: pool.phase(claim) != "ready")
+    pool.pass_time(int((claim.spec.expires_at - pool.now()).total_seconds()) + 10)
+    assert [entry.uid for entry in pool.claims() if entry.wants_machine] == [claim.uid]
     _wait_until_active(pool)
 
 
 def window_closes_before_boot(pool: PoolClient, machine: str) -> None:
-    """The window closes while a lock blocks the startup, so the claim is deleted.
-
-    The schedule ended the claim itself, so the next window claims the machine again.
-    """
+    """The window closes while a lock blocks the startup, so the claim ends. The next window gets a new one."""
     schedule = ScheduleClient(pool)
     pool.add_foreign_lock(machine)
     schedule.define(machine, ALWAYS_OPEN)
     pool.until("the claim has an attempt number", lambda: any(claim.status.attempt for claim in pool.claims()))
     _close_window(pool)
-    pool.until("the claim is gone", lambda: not pool.claims())
+    _wait_until_unclaimed(pool)
     schedule.set_override(None)
     pool.remove_foreign_lock(machine)
     _wait_until_active(pool)
@@ -150,23 +148,11 @@ def schedule_temporarily_invalid(pool: PoolClient, machine: str) -> None:
 
 
 def claim_deleted_by_user(pool: PoolClient, machine: str) -> None:
-    """A user deletes the claim during the window, and the machine stays off."""
-    schedule = ScheduleClient(pool)
+    """A user deletes the claim during the window. The machine powers off, and the window boots it again."""
+    del machine
     (claim,) = pool.claims()
     pool.delete_claim(claim, "DeletedByHand")
-    wait_until_off(pool, machine)
-    pool.until("the reason is reported", lambda: schedule.condition_reason("Scheduled") == "ClaimReleased")
-
-
-def claim_deleted_by_autoscaler(pool: PoolClient, machine: str) -> None:
-    """The autoscaler releases the machine during a window. It stays off until the next window."""
-    windows = [_window(pool, 0, 4), _window(pool, 6, 60)]
-    ScheduleClient(pool).define(machine, {"windows": windows})
-    _wait_until_active(pool)
-    (claim,) = pool.claims()
-    pool.delete_claim(claim)
-    wait_until_off(pool, machine)
-    _wait_until_active(pool)
+    pool.until("a new claim", lambda: any(entry.uid != claim.uid and entry.active for entry in pool.claims()))
 
 
 def window_opens_while_reclaimed(pool: PoolClient, machine: str) -> None:
@@ -339,8 +325,7 @@ SCHEDULE_SCENARIOS: Final = (
     _with_open_window(kill_switch, wait_for_end=wait_until_active_and_ready),
     _with_open_window(schedule_disabled_and_enabled, wait_for_end=wait_until_active_and_ready),
     _with_open_window(schedule_temporarily_invalid, wait_for_end=_off_in_phase("Inactive")),
-    _with_open_window(claim_deleted_by_user, wait_for_end=_off_in_phase("Inactive")),
-    Scenario(claim_deleted_by_autoscaler, wait_for_end=wait_until_active_and_ready, virtual_only=True),
+    _with_open_window(claim_deleted_by_user, wait_for_end=wait_until_active_and_ready),
     Scenario(window_opens_while_reclaimed, wait_for_end=wait_until_active_and_ready),
     Scenario(on_demand_claim, wait_for_end=_off_in_phase("Inactive")),
     Scenario(time_based_provider_opens_and_closes, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),

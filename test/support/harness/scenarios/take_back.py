@@ -11,22 +11,14 @@ from harness.scenarios.lifecycle import Scenario, boot
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.core.apps import Deployment
-from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.claims import keep_off, undo_keep_off
 from homelab_autoscaler.power.result import ExitCode
-from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
     from datetime import timedelta
 
     from virtual.runner import VirtualPool
-
-
-def inhibitor_cancels_idle_release(pool: VirtualPool, machine: str) -> None:
-    """An inhibitor refuses the shutdown, so the machine gets another idle timeout."""
-    _fail_first_shutdown(pool, ExitCode.INHIBITED)
-    _wait_for_successor(pool)
-    assert not pool.node(f"node-{machine}").spec.unschedulable
-    pool.fail_shutdowns(None)
 
 
 def pod_arrives_after_refusal(pool: VirtualPool, machine: str) -> None:
@@ -45,10 +37,6 @@ def pod_arrives_after_unconfirmed_shutdown(pool: VirtualPool, machine: str) -> N
 def keep_off_undone_during_drain(pool: VirtualPool, machine: str) -> None:
     """A pod that tolerates every taint blocks the drain of a keep-off, and keeps the machine when that is undone."""
 
-    def set_keep_off(value: str | None) -> None:
-        patch = MergePatch({"metadata": {"annotations": {KeepOff.annotation: value}}})
-        pool.client.patch(Node, machine, pool.namespace, patch)
-
     def pod_names() -> set[str]:
         return {pod.name for pod in pool.client.list(Pod, pool.namespace, label_selector="app=web").items}
 
@@ -61,10 +49,10 @@ def keep_off_undone_during_drain(pool: VirtualPool, machine: str) -> None:
     body = {"metadata": {"name": "web"}, "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": template}}
     pool.client.create_json(Deployment, body, pool.namespace)
     pool.pass_time(5)
-    set_keep_off("{}")
+    keep_off(Actor(pool.client, pool.clock), pool.slot(machine), None)
     pool.until("the drain waits", lambda: "came back" in str(pool.slot(machine).status.conditions))
     pods = pod_names()
-    set_keep_off(None)
+    undo_keep_off(Actor(pool.client, pool.clock), pool.slot(machine))
     _wait_for_successor(pool)
     assert pod_names() <= pods
     pool.client.delete(Deployment, "web", pool.namespace)
@@ -96,7 +84,6 @@ _scenario = partial(
     Scenario, before=boot, slot={"driver": "redfish"}, group={"wakeOnDemand": {"idleTimeout": "1m"}}, virtual_only=True
 )
 TAKE_BACK_SCENARIOS: Final = (
-    _scenario(inhibitor_cancels_idle_release),
     _scenario(pod_arrives_after_refusal),
     _scenario(pod_arrives_after_unconfirmed_shutdown),
     _scenario(keep_off_undone_during_drain),

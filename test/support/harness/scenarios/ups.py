@@ -1,4 +1,4 @@
-"""Scenarios in which a power cut sheds the machine, and its claim is restored afterwards."""
+"""Scenarios in which a power cut sheds the machine, and its stored request boots it afterwards."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Final
 
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
 
-from harness.scenarios.lifecycle import Scenario, wait_until_off
+from harness.scenarios.lifecycle import Scenario, wait_until_off, wait_until_ready
+from harness.scenarios.requests import user_claims, wait_for_ready_claim
 from homelab_api.v2alpha1 import Call, Group, UpsState
 
 if TYPE_CHECKING:
@@ -14,14 +15,14 @@ if TYPE_CHECKING:
 
 
 def power_cut_and_return(pool: VirtualPool, machine: str) -> None:
-    """A manual claim is shed after the time on battery, and is restored when power is back."""
+    """The machine is shed after the time on battery, and boots when power is back."""
     pool.ups.report(BATTERY)
     wait_until_off(pool, machine)
     pool.ups.report(MAINS)
 
 
 def power_cut_with_pending_claim(pool: VirtualPool, machine: str) -> None:
-    """A claim waits on battery, is shed before its startup, and is restored when power is back."""
+    """A claim waits on battery, is shed before its startup, and gets a successor when power is back."""
     pool.ups.report(BATTERY)
     _wait_for_state(pool, UpsState.ON_BATTERY)
     claim = pool.create_claim(machine, Call.MANUAL)
@@ -39,20 +40,26 @@ def _wait_for_state(pool: VirtualPool, state: UpsState) -> None:
     pool.until(f"the pool is {state}", has_state)
 
 
-def _claim_manually(pool: VirtualPool, machine: str) -> None:
-    claim = pool.create_claim(machine, Call.MANUAL)
-    pool.until("ready", lambda: pool.phase(claim) == "ready")
+def _adopt(pool: VirtualPool, machine: str) -> None:
+    pool.send_manual_command("on")
+    wait_until_ready(pool, machine)
 
 
 def _wait_until_restored(pool: VirtualPool, machine: str) -> None:
     _wait_for_state(pool, UpsState.MAINS)
-    pool.until("ready again", lambda: any(pool.phase(claim) == "ready" for claim in pool.claims()))
-    pool.until("no record", lambda: ShedClaim.annotation not in pool.slot(machine).metadata.annotations)
+    wait_for_ready_claim(pool)
+    wait_until_ready(pool, machine)
 
 
 _COMMON: Final = {"group": {"ups": UPS_SPEC}, "wait_for_end": _wait_until_restored, "virtual_only": True}
 UPS_SCENARIOS: Final = (
-    Scenario(power_cut_and_return, before=_claim_manually, **_COMMON),
+    Scenario(power_cut_and_return, before=user_claims, **_COMMON),
+    Scenario(
+        power_cut_and_return,
+        before=_adopt,
+        variant="adopted",
+        **_COMMON | {"group": {"ups": UPS_SPEC, "adoptRunningMachines": True}},
+    ),
     # The finished claim keeps the time that it had left and its last wait, which depend on when the operator ran.
     Scenario(power_cut_with_pending_claim, benign=(r"claim \S+claim1 .*(paused-timers|Waiting).*",), **_COMMON),
 )

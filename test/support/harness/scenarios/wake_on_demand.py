@@ -53,7 +53,7 @@ def wake_after_manual_shutdown(pool: VirtualPool, machine: str) -> None:
     pool.send_manual_command("off")
     pool.until("the heartbeat expires", lambda: pool.node(f"node-{machine}").status_unknown)
     create_pending_pod(pool.client, "request", pool.namespace)
-    pool.until("the boot", lambda: any(claim.phase == "booting" for claim in pool.claims()), limit=60)
+    pool.until("the boot", lambda: pool.power(machine) != "off", limit=60)
     _serve_request(pool)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 
@@ -12,16 +12,19 @@ from harness.scenarios.lifecycle import READINESS_TAINT
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Namespace
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim, Reason
-from homelab_autoscaler.actions import reclaims
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, Reason
+from homelab_autoscaler.actions import claims, reclaims
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.lookup import find_closed_schedule
+from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.actions.script_claims import ScriptRequest
 from homelab_autoscaler.claim.create import ClaimFactory, NewClaim, SlotUnavailableError
-from homelab_autoscaler.claim.sources import MANUAL, source_of
+from homelab_autoscaler.provider.errors import CallError
+from homelab_autoscaler.provider..py import NodeRef
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.requests import StoredRequests
 from kube_sandbox.apimachinery import resources
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.operator import OperatorKilled
@@ -33,7 +36,6 @@ if TYPE_CHECKING:
 
     from harness.faults.injector import WriteRequest
 
-    from homelab_api.v2alpha1 import NodeClaim
     from virtual.runner import FaultyCluster
 
 BOOT_SECONDS: Final = (3, 3, 10, 20, 60, 150, 300)
@@ -51,7 +53,7 @@ class Machine:
         running: The machine is on before its slot is created.
         slot: Fields of the slot's spec.
         claimed_without_end: A user has claimed the machine without an end, and nothing can have ended that request.
-        may_skip_window: Another client has deleted a claim since the machine's schedule was created.
+        scripts: The commands that run with `claim MACHINE -- COMMAND`.
         pulls_stalled: The pods of the machine's Jobs cannot start.
     """
 
@@ -60,7 +62,7 @@ class Machine:
     running: bool
     slot: dict[str, Any]
     claimed_without_end: bool = False
-    may_skip_window: bool = False
+    scripts: list[ScriptRequest] = field(default_factory=list)
     pulls_stalled: bool = False
 
 
@@ -127,51 +129,73 @@ class Homelab:
     def claim_for_a_while(self, machine: Machine) -> str:
         return self._claim(machine, timedelta(seconds=self._rng.choice((20, 90, 240, 600))))
 
-    def _claim(self, machine: Machine, duration: timedelta | None, predecessor: NodeClaim | None = None) -> str:
-        """Act like `claim --force`, which the webhook rejects under the kill switch or for a claimed slot."""
-        cluster, slot = self.cluster, self.cluster.slot(machine.name)
-        if slot is None or self.active_claim(machine) != predecessor:
+    def _claim(self, machine: Machine, duration: timedelta | None) -> str:
+        until = duration and (self.cluster.time.now() + duration).replace(microsecond=0)
+        if not self._run_command(machine, claims.claim, until):
             return ""
-        closed = find_closed_schedule(cluster.client, slot, cluster.time.now())
-        if closed is not None and closed.kill_switch:
-            return ""
-        request = NewClaim(
-            MANUAL,
-            expires_at=duration and (cluster.time.now() + duration).replace(microsecond=0),
-            annotations={ANNOTATION_OUTSIDE_WINDOW: "true"} if closed else None,
-            handover_from=predecessor and predecessor.uid,
-        )
-        with contextlib.suppress(SlotUnavailableError):
-            ClaimFactory(cluster.client, cluster.clock, cluster.settings).create(slot, request, read_at=None)
-            may_end = duration or self.schedule(machine) or self._is_reclaimed(machine)
-            machine.claimed_without_end = not may_end
-            return f"a user claims it {f'for {duration}' if duration else 'without an end'}"
-        return ""
+        machine.claimed_without_end = not (duration or self._is_reclaimed(machine))
+        return f"a user claims it {f'for {duration}' if duration else 'without an end'}"
 
     def unclaim(self, machine: Machine) -> str:
+        before = self._stored_requests(machine)
+        self._run_command(machine, claims.release)
+        machine.claimed_without_end = False
+        return "" if self._stored_requests(machine) == before else "a user unclaims it"
+
+    def delete_claim(self, machine: Machine) -> str:
         claim = self.active_claim(machine)
         if claim is None or claim.deleting:
             return ""
-        ClaimFactory(self.cluster.client, self.cluster.clock, self.cluster.settings).release(
-            claim, Reason.DELETED_BY_HAND
-        )
-        machine.claimed_without_end, machine.may_skip_window = False, True
+        self.cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+        machine.claimed_without_end = False
         return "a user deletes its claim"
 
-    def keep_off(self, machine: Machine) -> str:
+    def start_script(self, machine: Machine) -> str:
+        """Start `claim MACHINE -- COMMAND`. The script is never renewed, as if it were killed a moment later."""
         if (slot := self.cluster.slot(machine.name)) is None:
             return ""
+        script = ScriptRequest(self._user, slot)
+        with contextlib.suppress(ActionError):
+            script.renew()
+            machine.scripts.append(script)
+            return "a script claims it"
+        return ""
+
+    def finish_script(self, machine: Machine) -> str:
+        if not machine.scripts:
+            return ""
+        machine.scripts.pop(0).finish()
+        return "a script exits"
+
+    def keep_off(self, machine: Machine) -> str:
         seconds = self._rng.choice((None, 45, 200, 500))
         until = self.cluster.time.now().replace(microsecond=0) + timedelta(seconds=seconds) if seconds else None
-        self.cluster.annotate(slot, KeepOff(until).to_annotation())
+        if not self._run_command(machine, claims.keep_off, until):
+            return ""
         machine.claimed_without_end = False
-        return f"it is {KeepOff(until).describe()}"
+        return f"it is kept off {f'for {seconds} s' if seconds else 'without an end'}"
 
     def undo_keep_off(self, machine: Machine) -> str:
-        if KeepOff.read(slot := self.cluster.slot(machine.name)) is None:
-            return ""
-        self.cluster.annotate(slot, {KeepOff.annotation: None})
-        return "its keep-off is undone"
+        before = self._stored_requests(machine)
+        self._run_command(machine, claims.undo_keep_off)
+        return "" if self._stored_requests(machine) == before else "its keep-off is undone"
+
+    @property
+    def _user(self) -> Actor:
+        return Actor(self.cluster.client, self.cluster.clock)
+
+    def _run_command(self, machine: Machine, action: Callable[..., object], *arguments: object) -> bool:
+        """Run an action of the CLI, and return whether it succeeded."""
+        if (slot := self.cluster.slot(machine.name)) is None:
+            return False
+        try:
+            action(self._user, slot, *arguments)
+        except ActionError:
+            return False
+        return True
+
+    def _stored_requests(self, machine: Machine) -> StoredRequests:
+        return StoredRequests.read(self.cluster.slot(machine.name))
 
     def scale_up(self, _: Machine) -> str:
         granted = self.cluster.operator is not None and self.cluster.increase_size()
@@ -183,10 +207,10 @@ class Homelab:
             return ""
         if names.ANNOTATION_SCALE_DOWN_DISABLED in node.metadata.annotations or self.cluster.operator is None:
             return ""
-        if source_of(claim).kept_by_provider or not self.cluster.get(Group, "pool").uses_cluster_autoscaler:
+        try:
+            self.cluster.provider()[1].delete("pool", [NodeRef(name=node.name)])
+        except CallError:
             return ""
-        self.cluster.delete_claim(claim, "NodeDeleted")
-        machine.claimed_without_end, machine.may_skip_window = False, True
         return "Cluster Autoscaler removes it"
 
     def create_schedule(self, machine: Machine) -> str:
@@ -204,7 +228,6 @@ class Homelab:
         }
         windows = [{"from": times[0], "to": times[1]}, {"from": times[2], "to": times[3]}]
         cluster.apply_schedule(machine.name, machine.name, schedule={"windows": windows}, **spec)
-        machine.claimed_without_end = machine.may_skip_window = False
         return f"it gets the windows {times[0]}-{times[1]} and {times[2]}-{times[3]}, {spec}"
 
     def delete_schedule(self, machine: Machine) -> str:
@@ -285,7 +308,7 @@ class Homelab:
     def return_machine(self, machine: Machine) -> str:
         if (reclaim := self.node_reclaim(machine)) is None or reclaim.deleting:
             return ""
-        reclaims.return_machine(Actor(self.cluster.client, self.cluster.clock), self.cluster.slot(machine.name))
+        reclaims.return_machine(self._user, self.cluster.slot(machine.name))
         return "a user returns it"
 
     def leave(self, machine: Machine) -> str:
@@ -396,7 +419,8 @@ class Homelab:
 
 
 FEATURES: Final[dict[str, tuple[Callable[[Homelab, Machine], str], ...]]] = {
-    "manual claims": (Homelab.claim, Homelab.claim_for_a_while, Homelab.claim_for_a_while, Homelab.unclaim),
+    "manual claims": (Homelab.claim, *(Homelab.claim_for_a_while,) * 2, Homelab.unclaim, Homelab.delete_claim),
+    "scripts": (Homelab.start_script, Homelab.finish_script),
     "autoscaler": (Homelab.scale_up, Homelab.scale_down, Homelab.scale_down),
     "schedules": (Homelab.create_schedule,) * 4 + (Homelab.delete_schedule, Homelab.toggle_schedule),
     "kill switch": (Homelab.create_schedule, Homelab.toggle_kill_switch),

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.ups.state import resume_annotation
@@ -47,10 +46,9 @@ class OptInHomelab(Homelab):
         return self.cluster.get(Group, "pool")
 
     def claim_woken_machine(self, machine: Machine) -> str:
-        claim = self.active_claim(machine)
-        if claim is None or TakeBack(self.cluster.slot(claim.slot_name), [claim]).claim_blocking_users:
+        if self.active_claim(machine) is None:
             return ""
-        return self._claim(machine, self._rng.choice((None, timedelta(seconds=90))), predecessor=claim)
+        return self._claim(machine, self._rng.choice((None, timedelta(seconds=90))))
 
     def set_wake_on_demand(self, _: Machine) -> str:
         spec = {"pods": self._rng.choice(("All", "All", "Pinned")), "idleTimeout": self._rng.choice(("20s", "3m"))}
@@ -78,9 +76,9 @@ class OptInHomelab(Homelab):
         if not self.takes_pods(machine.name) or self.active_claim(machine) is None:
             return ""
         self.cluster.client.patch(Node, machine.name, NAMESPACE, MergePatch({"spec": redfish_slot_spec(machine.name)}))
-        unclaimed = self.unclaim(machine)
+        deleted = self.delete_claim(machine)
         self.cluster.run(self._rng.choice((1, 8, 20)))
-        return f"it is switched to Redfish, {unclaimed}, and {self._create_pod()} is created"
+        return f"it is switched to Redfish, {deleted}, and {self._create_pod()} is created"
 
     def restart_pod(self, _: Machine) -> str:
         """Replace a pod without a controller, and do not wait until it has terminated."""
@@ -175,16 +173,6 @@ class OptInHomelab(Homelab):
         self.cluster.annotate(self.group, annotation)
         return "a user ends the power cut"
 
-    def discard_shed_claim(self, machine: Machine) -> str:
-        """Act like `unclaim` for a machine whose claim was shed."""
-        slot = self.cluster.slot(machine.name)
-        if slot is None or ShedClaim.annotation not in slot.metadata.annotations:
-            return ""
-        self.unclaim(machine)
-        self.cluster.annotate(slot, {ShedClaim.annotation: None})
-        machine.claimed_without_end = False
-        return "a user discards its shed claim"
-
     def set_maintenance(self, _: Machine) -> str:
         spec = {"afterOff": self._rng.choice(("2m", "10m")), "duration": self._rng.choice(("1m", "6m"))}
         return self._set_field("maintenance", spec)
@@ -234,7 +222,7 @@ OPT_IN_FEATURES: Final[dict[str, tuple[Callable[[OptInHomelab, Machine], str], .
         OptInHomelab.remove_ups,
         OptInHomelab.flicker,
         OptInHomelab.disconnect_ups,
-        *(OptInHomelab.resume_pool, OptInHomelab.discard_shed_claim, Homelab.claim) * 2,
+        *(OptInHomelab.resume_pool, Homelab.unclaim, Homelab.claim) * 2,
         *(OptInHomelab.cut_power, OptInHomelab.deplete_battery) * 2,
         *(OptInHomelab.restore_power,) * 8,
     ),

@@ -16,8 +16,8 @@ from harness import monitors
 from harness.record import ObjectChange, RecordEntry
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Call
 from homelab_api.v2alpha1.demand import WakeFor
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, current_sources
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
@@ -55,7 +55,7 @@ _REMOVE_OBSTACLES: Final = (
     Homelab.delete_pdb,
     Homelab.finish_image_pulls,
 )
-_REMOVE_REQUESTS: Final = (Homelab.delete_schedule, Homelab.unclaim, Homelab.leave)
+_REMOVE_REQUESTS: Final = (Homelab.delete_schedule, Homelab.unclaim, Homelab.delete_claim, Homelab.leave)
 _SETTINGS: Final = {"drain_interval": 10.0, "claim_record_wait": 0.0}
 """A blocked drain polls less often to save time. Waiting inside a call would never end on virtual time."""
 _TIME_LIMITS: Final = (monitors.OffOutsideWindow, monitors.ReadyOrEndedInTime, monitors.NoStaleLocksOrCordons)
@@ -252,7 +252,7 @@ class _Scenario:
             return claim is None or claim.phase == "pending"
         if claim is not None:
             return claim.phase == "ready" and not claim.deleting and self.homelab.takes_pods(machine.name)
-        is_scheduled = _is_in_window(self.homelab.schedule(machine), cluster.time.now()) and not machine.may_skip_window
+        is_scheduled = _is_in_window(self.homelab.schedule(machine), cluster.time.now())
         return self._is_off(machine) and not is_scheduled and not machine.claimed_without_end
 
     def _is_off(self, machine: Machine) -> bool:
@@ -317,7 +317,7 @@ class _OptInScenario(_Scenario):
         node_name, pods = f"node-{machine.name}", [pod.to_json()["spec"] for pod in homelab.workloads()]
         if claim is not None:
             is_empty = not any(pod.get("nodeName") == node_name for pod in pods)
-            return not (is_empty and claim.spec.request.call is Call.WAKE_ON_DEMAND)
+            return not (is_empty and current_sources(claim) == {WAKE_ON_DEMAND})
         wake, slot = homelab.group.spec.wake_on_demand, self._cluster.slot(machine.name)
         if wake is None or homelab.schedule(machine) is not None or WakeBackoff.read(slot).backoffs:
             return True
