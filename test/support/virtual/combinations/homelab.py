@@ -14,14 +14,13 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Namespace
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, Reason
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions import claims, reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.script_claims import ScriptRequest
-from homelab_autoscaler.claim.create import ClaimFactory, NewClaim, SlotUnavailableError
 from homelab_autoscaler.provider.errors import CallError
-from homelab_autoscaler.provider..py import NodeRef
+from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import StoredRequests
