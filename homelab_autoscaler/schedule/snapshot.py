@@ -116,7 +116,7 @@ def build_schedule_snapshot(
             on_demand=machine.spec.slot_ref is not None and machine.spec.mode is Mode.ON_DEMAND,
             reclaimed=observed.reclaimed,
             returning=observed.returning,
-            exists=observed.exists and (schedule.in_window or not observed.outlasts_window),
+            exists=observed.exists and (schedule.is_open or not observed.outlasts_window),
             terminating=observed.terminating,
         )
     )

@@ -6,7 +6,7 @@ events. A backend carries out the action, either through a slot or through Clust
 ScheduledMachine, and `snapshot.observed` is the state of the machine that it controls.
 
 The API is a superset of https://github.com/finos/5-spot. While that project's controller is active in the cluster,
-this controller runs no actions and reports the conflict. See docs/design/schedules.md.
+this controller acts only for slots and reports the conflict. See docs/design/schedules.md.
 """
 
 from __future__ import annotations
@@ -114,8 +114,9 @@ class ScheduledMachineReconciler:
         if scheduled_machine is None:
             return Result()
         now = self._deps.clock.now()
-        conflict_message = self._five_spot.describe_active_controller(now)
-        if conflict_message is not None and scheduled_machine.spec.slot_ref is None:
+        if not scheduled_machine.spec.slot_ref and (
+            conflict_message := self._five_spot.describe_active_controller(now)
+        ):
             # The 5-spot controller acts on the object's status, so writing to it would mislead that controller.
             # Publish only an event.
             self._deps.recorder.event(
@@ -133,13 +134,7 @@ class ScheduledMachineReconciler:
             return Result()  # The patch triggers the next reconcile.
         backend = self._slot_backend if scheduled_machine.spec.slot_ref is not None else self._cluster_api_backend
         snapshot = self._take_snapshot(scheduled_machine, backend, now)
-        if conflict_message is None:
-            outcome = self._run_action(backend, snapshot)
-        else:
-            requeue_at = now + self._five_spot.recheck_interval
-            outcome = BackendResult(
-                done=False, error=conflict_message, reason=MachineReason.ANOTHER_CONTROLLER, requeue_at=requeue_at
-            )
+        outcome = self._run_action(backend, snapshot)
         is_deletion = snapshot.rule.action is ScheduleAction.REMOVE_FOR_DELETION
         if is_deletion and (outcome.done or _is_abandoned(scheduled_machine)):
             self._patch_finalizers(

@@ -21,11 +21,11 @@ from homelab_api.fivespot.v1beta1 import (
     ScheduledMachine,
 )
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
-from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
+from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.sources import SCHEDULE, current_sources, source_of
 from homelab_autoscaler.lifecycle.manual_power_on import may_window_end_reclaim
+from homelab_autoscaler.lifecycle.next_claim import claim_due_at
 from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput, SourceState
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.status.ready_condition import is_in_intended_state
@@ -53,7 +53,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -241,7 +241,7 @@ def _find_claim_blocker(inputs: RequestInput) -> BackendResult | None:
             continue
         reason = _OBSTACLE_REASONS.get(obstacle.kind, MachineReason.SLOT_BUSY)
         return _waiting(reason, f"slot {snapshot.slot.name} is not available: {obstacle.message}", obstacle.until)
-    return _failure_backoff(snapshot.slot, snapshot.now)
+    return _failure_backoff(inputs)
 
 
 def _plan_return(
@@ -285,18 +285,11 @@ def _claim_condition(snapshot: SlotSnapshot, owning_claim: NodeClaim) -> Conditi
     return _machine_ready(True, MachineReason.MACHINE_READY, f"the machine is ready (claim {owning_claim.name})")
 
 
-def _failure_backoff(slot: Node, now: datetime) -> BackendResult | None:
-    """Return a waiting result while a schedule's failed startup is in exponential backoff, otherwise None."""
-    last = slot.status.last_claim
-    if last is None or last.finished_at is None:
+def _failure_backoff(inputs: RequestInput) -> BackendResult | None:
+    """Return a waiting result while the next claim is in the backoff after a failed one, otherwise None."""
+    last, retry_at = inputs.snapshot.slot.status.last_claim, claim_due_at(inputs)
+    if last is None or last.phase is not ClaimPhase.FAILED or retry_at is None or retry_at <= inputs.snapshot.now:
         return None
-    if last.call is not SCHEDULE.call or last.phase is not ClaimPhase.FAILED:
-        return None
-    if last.reason in {Reason.EMERGENCY_RECLAIM, Reason.SUPERSEDED}:
-        return None  # Neither is a startup failure.
-    retry_at = last.finished_at + creation_backoff(last.attempt)
-    if not now < retry_at <= now + MAX_BACKOFF:
-        return None  # The backoff is over, or the clock has been set back.
     text = f"claim {last.name} failed ({last.reason}). Retrying at {format_time(retry_at)}"
     return _waiting(MachineReason.MACHINE_CREATION_FAILED, text, retry_at)
 

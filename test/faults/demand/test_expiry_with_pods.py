@@ -10,7 +10,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeReclaim
-from homelab_autoscaler.actions import keep_offs
+from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.demand import idle
 
@@ -156,7 +156,7 @@ def test_user_can_power_off_a_machine_that_waits_for_its_node_without_a_claim(cl
     cluster.set_taints(STARTING)
     cluster.run(200)
     assert cluster.commands() == []
-    keep_offs.keep_off(Actor(cluster.client, cluster.clock, "alice"), cluster.slot(), None)
+    claims.keep_off(Actor(cluster.client, cluster.clock, "alice"), cluster.slot(), None)
     cluster.until("off", lambda: cluster.power() == "off", within=120)
 
 

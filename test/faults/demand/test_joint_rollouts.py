@@ -6,14 +6,14 @@ from virtual.kept_nodes import NEVER_READY, boots, sleeping_pool, wait_until_off
 
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.exhaustive
 
 
 def keep_off(cluster, name):
-    cluster.annotate(cluster.slot(name), {KeepOff.annotation: "{}"})
-    return lambda: cluster.annotate(cluster.slot(name), {KeepOff.annotation: None})
+    cluster.annotate(cluster.slot(name), StoredRequests(off=Off()).to_annotation())
+    return lambda: cluster.annotate(cluster.slot(name), {StoredRequests.annotation: None})
 
 
 def reclaim(cluster, name):

@@ -17,7 +17,7 @@ from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import REPLICA_SETS
@@ -174,7 +174,9 @@ def cut_power(cluster):
 
 
 def keep_off(cluster):
-    cluster.annotate(cluster.slot(), KeepOff(until=cluster.time.now() + timedelta(minutes=3)).to_annotation())
+    cluster.annotate(
+        cluster.slot(), StoredRequests(off=Off(until=cluster.time.now() + timedelta(minutes=3))).to_annotation()
+    )
     return lambda: cluster.run(60)
 
 

@@ -16,7 +16,7 @@ from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as claim_commands
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import resume_annotation
 
@@ -68,7 +68,7 @@ def protect_pod(cluster):
 
 
 def has_record(cluster):
-    return ShedClaim.annotation in cluster.slot().metadata.annotations
+    return StoredRequests.read(cluster.slot()).has_requests
 
 
 def unclaim(cluster):
@@ -102,7 +102,7 @@ def test_shed_pool_accepts_no_claims_and_offers_autoscaler_nothing(cluster):
     view = cluster.provider()[0].view("pool")
     assert (view.min_size, view.max_size, view.instances) == (0, 0, [])
     with pytest.raises(SlotUnavailableError, match="pool pool is in a power cut"):
-        cluster.create_claim(call=Call.MANUAL)
+        cluster.create_claim()
     report(cluster, MAINS, 100)
     assert not cluster.increase_size()
     cluster.run(30)
@@ -181,7 +181,6 @@ def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
     report(cluster, LOW_BATTERY, 90)
     assert cluster.power() == "up"
     assert [claim.uid for claim in requesting(cluster)] == before
-    assert not has_record(cluster)
 
 
 @pytest.mark.exhaustive
@@ -198,7 +197,7 @@ def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
 
 @pytest.mark.matrix
 @pytest.mark.parametrize("moment", ["off", "draining", "operator down"])
-def test_unclaim_discards_shed_claim_without_permission_to_patch_slot(cluster, moment):
+def test_unclaim_during_a_power_cut_keeps_the_machine_off_afterwards(cluster, moment):
     boot(cluster)
     protect_pod(cluster)
     report(cluster, LOW_BATTERY, 10)
@@ -206,10 +205,6 @@ def test_unclaim_discards_shed_claim_without_permission_to_patch_slot(cluster, m
         shed(cluster)
     if moment == "operator down":
         cluster.kill_operator()
-    denial = (403, b'{"kind": "Status", "reason": "Forbidden", "code": 403}')
-    cluster.client.transport.interceptor = lambda method, path: (
-        denial if method == "PATCH" and "/nodes/" in path else None
-    )
     unclaim(cluster)
     cluster.run(30)
     cluster.ups.report(MAINS)
@@ -219,25 +214,15 @@ def test_unclaim_discards_shed_claim_without_permission_to_patch_slot(cluster, m
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("cause", ["kill switch", "expiry", "reclaim", "closed window", "forged source"])
-def test_shed_claim_is_not_restored(cluster, cause):
+@pytest.mark.parametrize("cause", ["expiry", "reclaim"])
+def test_request_that_ends_during_a_power_cut_does_not_wake_the_machine(cluster, cause):
     boot(
         cluster, slot=WORKSTATION, expires_at=cluster.time.now() + timedelta(seconds=150 if cause == "expiry" else 9000)
     )
     shed(cluster)
     assert has_record(cluster)
-    if cause == "kill switch":
-        cluster.apply_schedule(schedule=ALL_DAY, mode="OnDemand", killSwitch=True)
-        cluster.run(5)
-        cluster.apply_schedule(killSwitch=False)
-    elif cause == "reclaim":
+    if cause == "reclaim":
         reclaim(cluster)
-    elif cause == "closed window":
-        cluster.apply_schedule(schedule={"windows": [{"from": "18:00", "to": "20:00"}]})
-    elif cause == "forged source":
-        cluster.annotate(
-            cluster.slot(), {ShedClaim.annotation: '{"claimUid": "a", "call": "Schedule", "expiresAt": null}'}
-        )
     report(cluster, MAINS, 160)
     assert cluster.commands() == ["on", "off"]
     assert not has_record(cluster)
@@ -299,7 +284,9 @@ def test_claims_return_if_battery_ran_out_before_shedding(cluster, shed_after):
     cluster.run(100)
     assert not requesting(cluster)
     wait_until_ready(cluster, 2)
-    assert {(claim.spec.expires_at, claim.status.attempt) for claim in requesting(cluster)} == {(expires_at, 1)}
+    assert {(claim.status.requests[0].until, claim.status.attempt) for claim in requesting(cluster)} == {
+        (expires_at, 1)
+    }
     assert not {"ClaimFailed", "MassFailure"} & set(cluster.reasons())
 
 

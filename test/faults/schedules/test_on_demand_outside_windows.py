@@ -10,7 +10,7 @@ from virtual.queries import field_history
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Call, NodeClaim
+from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.runtime import InvalidError
 
@@ -27,7 +27,7 @@ def define(cluster, opens="09:02", closes="09:04", mode=MODE, **spec):
 
 
 def requested(cluster):
-    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine]
+    return [entry.source for claim in cluster.claims() if claim.wants_machine for entry in claim.status.requests]
 
 
 def create_pod(cluster):
@@ -91,18 +91,6 @@ def test_drain_that_longhorn_blocks_after_the_window_is_given_up(cluster):
     cluster.create_pdb("longhorn", {"app": "longhorn"})
     cluster.advance_to("09:08")
     assert (requested(cluster), cluster.commands()) == ([Call.WAKE_ON_DEMAND], ["on"])
-
-
-@pytest.mark.slow
-def test_pod_wakes_a_machine_that_a_user_released_during_the_window(cluster):
-    cluster.apply_group(wakeOnDemand=WAKE)
-    define(cluster, "09:00", "10:00")
-    cluster.client.delete(NodeClaim, cluster.claims()[0].name, NAMESPACE)
-    cluster.run(120)
-    assert cluster.power() == "off"
-    create_pod(cluster)
-    cluster.run(30)
-    assert requested(cluster) == [Call.WAKE_ON_DEMAND]
 
 
 @pytest.mark.slow

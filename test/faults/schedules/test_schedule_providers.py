@@ -171,7 +171,6 @@ def test_mistyped_reference_does_not_keep_a_machine_on_beyond_another_sources_cl
 
     cluster.client.delete(type(claim), claim.name, NAMESPACE)
     wait_until_off(cluster)
-    change(cluster, nodeDrainTimeout="1m")  # A spec change would end a skip.
     cluster.run(30)
 
     assert cluster.commands() == ["on", "off"]
@@ -184,10 +183,6 @@ def test_mistyped_reference_does_not_inherit_an_open_window(cluster):
     change(cluster, schedule=TYPO, mode="Always")
     cluster.run(30)
     assert cluster.claims() == []
-
-    cluster.create_manual_claim("m")  # The webhook would reject it.
-    cluster.run(30)
-    assert (cluster.commands(), [claim for claim in cluster.claims() if claim.active]) == ([], [])
 
 
 def test_restart_acts_on_the_current_answer_and_not_on_the_stored_one(cluster, provider):

@@ -7,11 +7,11 @@ import json
 from datetime import timedelta
 
 import pytest
-from virtual.cluster import START, run_sync
+from virtual.cluster import run_sync
 from virtual.request_hooks import RequestHook
 
 from homelab_api.core import CoreNode, Lease
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, FINALIZER, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import FINALIZER, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.names import ANNOTATION_SCALE_DOWN_DISABLED
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
@@ -173,15 +173,11 @@ def test_operator_waits_while_five_spot_controller_leads_then_takes_over(worksta
     cluster.advance_to("09:05")
     cluster.client.patch(ScheduledMachine, "racked", "lab", MergePatch({"spec": {"killSwitch": True}}))
     cluster.run(40)
-    assert phase(cluster) == "Error"
-    assert condition_state(cluster, "Ready") == ("False", "AnotherController")
-    assert '"5spot-0" holds the Lease lab/5spot-leader' in cluster.scheduled_machine().status.message
-    assert not cluster.claims()
+    assert active_claims(cluster), "5-spot cannot act on a slot, so there is no conflict"
     # The other controller relies on the status of its objects, so the operator must not write it.
     assert cluster.get(ScheduledMachine, "racked").status == before.status
     assert cluster.reasons("racked").count("AnotherController") == 1
-    cluster.until("in service", lambda: is_ready(cluster), within=120)
-    assert phase(cluster, "racked") == "Terminated"
+    cluster.until("taken over", lambda: phase(cluster, "racked") == "Terminated", within=120)
     assert capi_schedule.uid == before.uid
 
 
@@ -354,45 +350,27 @@ def test_booting_machine_has_no_node_reference_and_gets_no_grace_period(cluster)
     assert not active_claims(cluster)
 
 
-@pytest.mark.parametrize("seen", ["at once", "after the claim is gone"])
-@pytest.mark.parametrize(
-    ("ready", "reason", "skipped"),
-    [(False, "DeletedByHand", True), (False, "NodeDeleted", False), (True, "NodeDeleted", True)],
-)
-@pytest.mark.matrix
-def test_window_is_skipped_when_user_ends_claim_or_autoscaler_removes_ready_node(cluster, ready, reason, skipped, seen):
+@pytest.mark.slow
+def test_window_wakes_the_machine_again_after_a_user_deletes_its_claim(cluster):
     cluster.add_machine(boot_seconds=5)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.run(1)
-    if ready:
-        wait_until_ready(cluster)
-    (claim,) = active_claims(cluster)
-    if seen != "at once":
-        cluster.intercept_requests(
-            lambda _, target: (503, b"{}") if "/scheduledmachines/hours/status" in target else None
-        )
-    cluster.delete_claim(claim, reason)
-    if seen != "at once":
-        cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
-        cluster.intercept_requests(lambda *_: None)
-        cluster.restart()
-    cluster.run(1)
-    assert cluster.scheduled_machine().status.skip_until == (START + timedelta(hours=1) if skipped else None)
+    wait_until_ready(cluster)
+    cluster.delete_claim(active_claims(cluster)[0], "DeletedByHand")
+    cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=400)
 
 
-@pytest.mark.parametrize(("call", "skipped"), [("Schedule", True), ("Manual", True), ("IncreaseSize", False)])
-def test_vanished_claim_skips_window_unless_autoscaler_created_it(cluster, call, skipped):
-    open_short_window(cluster, mode="OnDemand")
-    status = {"status": {"claimRef": {"name": "gone", "uid": "gone", "call": call}}}
-    cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch(status), subresource="status")
-    cluster.restart()
-    cluster.run(1)
-    assert condition_state(cluster) == (("False", "ClaimReleased") if skipped else ("True", "WaitingForClaims"))
+def test_window_opens_on_time_without_any_other_event(cluster):
+    cluster.add_machine()
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:02", "to": "10:00"}]})
+    cluster.advance_to("09:02")
+    cluster.run(2)
+    assert active_claims(cluster)
 
 
 def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster):
     open_short_window(cluster, mode="OnDemand", gracefulShutdownTimeout="0s")
-    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.apply_schedule(schedule={"enabled": False})
     cluster.run(2)
     assert active_claims(cluster)
@@ -430,8 +408,7 @@ def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(c
         ({"finishedAt": format_time(now - timedelta(seconds=10))}, None),
         ({"finishedAt": format_time(now - timedelta(seconds=11))}, None),
         ({"finishedAt": format_time(now + timedelta(seconds=291))}, None),  # Written by a clock that was ahead.
-        ({"call": "Manual"}, None),
-        ({"reason": "EmergencyReclaim"}, None),
+        ({"call": "Manual"}, "09:00:11"),
     ]
     failed = {"name": "c", "phase": "failed", "call": "Schedule", "attempt": 1, "finishedAt": format_time(now)}
     for number, (last, _) in enumerate(cases):

@@ -18,7 +18,7 @@ from homelab_autoscaler.actions.claims import release
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -128,7 +128,7 @@ def test_guest_waits_for_readiness_probe_of_its_host(cluster):
 
 OBSTACLES = {
     "dead": lambda cluster: cluster.make_unbootable("host"),
-    "kept off": lambda cluster: cluster.annotate(cluster.slot("host"), KeepOff().to_annotation()),
+    "kept off": lambda cluster: cluster.annotate(cluster.slot("host"), StoredRequests(off=Off()).to_annotation()),
     "frozen": lambda cluster: cluster.annotate(
         cluster.get(Group, "hosts"), Freeze(cluster.time.now() + timedelta(hours=3)).to_annotation()
     ),

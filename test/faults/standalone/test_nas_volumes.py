@@ -15,7 +15,7 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.doctor.standalone import check_volumes
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -67,7 +67,7 @@ def mount(cluster, kind):
 
 
 def keep_off(cluster):
-    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -74,7 +74,7 @@ def waiting_reason(cluster):
 
 
 def keep_off(cluster):
-    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
 
 
 def add_worker(cluster, **machine):

@@ -13,7 +13,7 @@ from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.manual_request import ManualRequest
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -130,7 +130,7 @@ def test_failed_claim_is_not_renewed_after_its_expiry(cluster):
     commands = cluster.commands()
     cluster.run(2400)
     assert (cluster.commands(), set(commands)) == (commands, {"on"})
-    assert ManualRequest.read(cluster.slot()) is None
+    assert not StoredRequests.read(cluster.slot()).has_requests
 
 
 def test_few_failed_attempts_change_nothing(cluster):

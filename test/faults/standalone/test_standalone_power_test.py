@@ -7,10 +7,10 @@ from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.power_cycle import run_power_test
 
 from homelab_api.v2alpha1 import Call, Node
-from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
@@ -24,7 +24,7 @@ def add_like_init(cluster, slot=None):
     annotations = PowerTest(cluster.clock.now(), untested=True).to_annotation()
     cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"annotations": annotations}}))
     cluster.run(200)
-    assert any(map(awaits_power_test, cluster.claims()))
+    assert StoredRequests.read(cluster.slot()).untested
 
 
 @pytest.mark.parametrize(("slot", "afterwards"), [({}, "off"), (NO_CHECK, "up")])
@@ -73,7 +73,8 @@ def test_short_outage_does_not_pass_as_a_power_cycle(cluster, begins_after_comma
     cluster.prober.silent.clear()
     cluster.run(600)
     assert not has_passed_test(cluster.slot())
-    assert any(claim.wants_machine and awaits_power_test(claim) for claim in cluster.claims())
+    assert StoredRequests.read(cluster.slot()).untested
+    assert any(claim.wants_machine for claim in cluster.claims())
 
 
 def test_machine_in_use_is_not_tested(cluster):

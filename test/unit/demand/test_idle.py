@@ -64,7 +64,8 @@ def slot(name, group="pool", annotations=None, **spec):
 def claim(name, call="WakeOnDemand", metadata=None, idle_minutes=60, ready_minutes=90, **spec):
     idle = {"type": "Idle", "status": "True", "reason": "NotNeeded", "lastTransitionTime": ago(idle_minutes)}
     spec |= {"slotRef": {"name": name}, "request": {"call": call, "group": "pool"}}
-    status = {"phase": "ready", "readyAt": ago(ready_minutes), "conditions": [idle]}
+    requests = [{"source": call, "requester": call, "until": spec.get("expiresAt")}]
+    status = {"phase": "ready", "readyAt": ago(ready_minutes), "conditions": [idle], "requests": requests}
     return make(NodeClaim, name, metadata, spec=spec, status=status)
 
 

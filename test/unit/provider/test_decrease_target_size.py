@@ -109,14 +109,6 @@ def test_manual_claim_is_kept_when_an_autoscaler_claim_can_be_cancelled(env):
     assert env.requested_slots() == ["lab-0"]
 
 
-def test_manual_claim_is_cancelled_when_the_autoscaler_has_no_claim(env):
-    env.group()
-    (manual,) = env.slots(1)
-    env.claim(manual, call="Manual")
-    env.scaler.decrease("lab", -1)
-    assert env.requested_slots() == []
-
-
 def test_delete_nodes_succeeds_for_an_already_cancelled_claim(env):
     claims = populate(env, "booting", "pending")
     env.scaler.decrease("lab", -2)

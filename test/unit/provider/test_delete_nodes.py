@@ -289,13 +289,13 @@ def test_failure_to_list_claims_returns_unavailable(env, three_ready):
     assert env.target() == 3
 
 
-def test_manual_claim_is_deleted_when_the_autoscaler_names_its_node(env):
+def test_node_that_a_user_has_claimed_is_kept(env):
     env.group()
     (slot,) = env.slots(1)
     env.claim(slot, phase="ready", call="Manual", node_name="lab-0")
     env.node("lab-0")
-    env.scaler.delete("lab", [NodeRef("lab-0", "")])
-    assert env.target() == 0
+    assert "requested by a user" in str(delete_error(env, [NodeRef("lab-0", "")]))
+    assert env.target() == 1
 
 
 def warnings_from_delete(env, *refs):

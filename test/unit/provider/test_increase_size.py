@@ -17,7 +17,7 @@ from homelab_autoscaler.runtime.errors import (
     TransportError,
     UnavailableError,
 )
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 
 def increase_error(env, delta, group="lab"):
@@ -143,7 +143,7 @@ def make_reclaimed(env, slot):
 
 
 def make_kept_off(env, slot):
-    env.store.change(slot, {"metadata": {"annotations": {KeepOff.annotation: "true"}}})
+    env.store.change(slot, {"metadata": {"annotations": StoredRequests(off=Off()).to_annotation()}})
 
 
 def make_on(env, slot):

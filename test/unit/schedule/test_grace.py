@@ -4,9 +4,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
-from homelab_autoscaler.schedule.grace import GracePeriod, drain_timeout, grace_period, skip_until
+from homelab_autoscaler.schedule.grace import GracePeriod, drain_timeout, grace_period
 
 HOURS = {"windows": [{"from": "09:00", "to": "17:00"}]}
 
@@ -73,35 +73,6 @@ def test_missed_window_end_starts_grace_period_at_expected_time(now, observed_ge
 def test_kill_switch_sets_drain_timeout_to_zero():
     assert drain_timeout(machine(spec={"killSwitch": True, "nodeDrainTimeout": "1h"})) == timedelta()
     assert drain_timeout(machine(spec={"nodeDrainTimeout": "1h"})) == timedelta(hours=1)
-
-
-def skip_end(scheduled, claim_ended_at, now):
-    return skip_until(evaluate_schedule(scheduled, now), claim_ended_at, now)
-
-
-def test_claim_ended_during_window_skips_rest_of_window():
-    assert skip_end(machine(), at("10:00"), at("10:01")) == at("17:00")
-    assert skip_end(machine(), at("10:00"), at("17:00")) is None
-    assert skip_end(machine(), at("08:00"), at("08:01")) is None
-
-
-def test_skip_lasts_at_most_one_day():
-    always = machine({"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]})
-    assert skip_end(always, at("10:00"), at("12:00")) == at("10:00", day=5)
-    assert skip_end(always, at("10:00"), at("10:00", day=5)) is None
-
-
-def test_override_extends_skip():
-    longer = machine(override={ANNOTATION_OVERRIDE: "2026-03-04T19:00:00Z/on"})
-    assert skip_end(longer, at("10:00"), at("10:01")) == at("19:00")
-
-
-def test_invalid_schedule_causes_no_skip():
-    assert skip_end(machine({**HOURS, "timezone": "Nowhere"}), at("10:00"), at("10:01")) is None
-
-
-def test_skip_is_over_after_the_window_has_closed():
-    assert skip_end(machine(), at("10:00"), at("17:01")) is None
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from homelab_api.fivespot.v1beta1 import ScheduledMachine, ScheduledMachineStatus
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -91,15 +91,6 @@ def test_oldest_schedule_that_is_not_being_deleted_applies():
     assert effective_schedule([gone]) is None
     same_age = [office(name="y"), office(name="x")]
     assert effective_schedule(same_age).name == "x"
-
-
-@pytest.mark.parametrize(("skip_seconds", "due"), [(None, True), (-1, True), (0, True), (1, False)])
-def test_claim_is_due_in_an_open_window_unless_the_window_is_skipped(slot_schedule, skip_seconds, due):
-    until = None if skip_seconds is None else TEN + timedelta(seconds=skip_seconds)
-    machine = office().model_copy(update={"status": ScheduledMachineStatus(skip_until=until)})
-    assert slot_schedule.is_claim_due([machine], TEN) == due
-    assert slot_schedule.is_claim_due([machine], NIGHT) is False
-    assert slot_schedule.is_claim_due([], TEN) is False
 
 
 def test_disabled_schedule_has_no_next_opening(slot_schedule):

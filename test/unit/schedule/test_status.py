@@ -61,24 +61,6 @@ def claimed(call):
 
 
 @pytest.mark.parametrize(
-    ("given", "step", "until"),
-    [
-        ({"observed": ObservedMachine(released_at=at("09:30"))}, "wait", "17:00"),
-        ({"observed": ObservedMachine(released_at=at("09:30")), "observedGeneration": 1}, "create", None),
-        ({"skipUntil": at("10:00:01")}, "wait", "10:00:01"),
-        ({"skipUntil": at("10:00")}, "create", None),
-        ({"skipUntil": at("09:59")}, "create", None),
-        ({"skipUntil": at("17:00"), "observed": claimed("Manual")}, "maintain", None),
-        ({"skipUntil": at("17:00"), "observed": claimed("IncreaseSize")}, "maintain", "17:00"),
-    ],
-)
-def test_skip_lasts_until_window_end_spec_change_or_manual_claim(given, step, until):
-    found = decide(**given)
-    assert found.rule.action == step
-    assert found.timestamps.skip_until == at(until)
-
-
-@pytest.mark.parametrize(
     ("time", "given", "recorded", "started", "is_unrecorded", "in_grace", "cause", "drain_from"),
     [
         ("17:00", {}, None, "17:00", True, True, "window", "17:05"),
@@ -136,17 +118,12 @@ STATES = {
         {"observed": RUNNING, "metadata": DELETED},
         *("ShuttingDown Deleted", "True WindowOpen", "True Deleted", "removing the machine: up"),
     ),
-    "skipped": (
-        {"skipUntil": at("17:00")},
-        *("Inactive ScheduleInactive", "False ClaimReleased", "True ScheduleInactive"),
-        "the schedule does not request the machine: resumes 2026-03-04T17:00:00Z, because its claim was deleted",
-    ),
     "reclaim requested": (
         {"observed": ObservedMachine(exists=True, reclaim_request=ReclaimRequest("n", "u", "", ""))},
         *("EmergencyRemove EmergencyReclaim", "True WindowOpen", "True EmergencyReclaim", CLOSES),
     ),
     "reclaimed": (
-        {"observed": RECLAIMED, "skipUntil": at("17:00")},
+        {"observed": RECLAIMED},
         *("EmergencyRemove EmergencyReclaim", "False EmergencyReclaim", "True EmergencyReclaim"),
         f"{CLOSES}; the machine is reclaimed",
     ),

@@ -65,7 +65,7 @@ def test_machine_is_created_only_in_open_window_without_blockers():
         assert inputs.enabled
         assert inputs.in_window
         assert not inputs.reclaimed or inputs.returning
-        blockers = ("kill_switch", "deleting", "unreadable", "exists", "on_demand", "skipped")
+        blockers = ("kill_switch", "deleting", "unreadable", "exists", "on_demand")
         assert [name for name in blockers if getattr(inputs, name)] == []
 
 

@@ -6,8 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
-from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import next_status, resume_annotation
 
@@ -144,27 +143,3 @@ def test_charge_on_mains_is_stored_in_steps():
         group = apply(group, 0, Reading(charge=charge))
         stored.append(group.status.ups.charge)
     assert stored == [88, 88, 88, 93, 93, 100, 100]
-
-
-def slot_with_record(text):
-    metadata = {"name": "m", "annotations": {ShedClaim.annotation: text}}
-    return Node.from_json({"metadata": metadata, "spec": {"kubernetesNodeName": "node-m"}})
-
-
-def test_shed_record_survives_round_trip():
-    record = ShedClaim("a-1", Call.MANUAL, START, "ada", outside_window=True)
-    assert ShedClaim.read(slot_with_record(record.serialize())) == record
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "",
-        "[]",
-        '{"claimUid": "a", "call": [], "expiresAt": null}',
-        '{"call": "Manual", "expiresAt": null}',
-        '{"claimUid": "a", "call": "Manual", "expiresAt": "soon"}',
-    ],
-)
-def test_invalid_shed_record_is_ignored(text):
-    assert ShedClaim.read(slot_with_record(text)) is None

@@ -113,7 +113,7 @@ class MachineReason(StrEnum):
     KIND_NOT_SERVED = "KindNotServed"
     """The API server does not serve the kind in `spec.bootstrapSpec` or `spec.infrastructureSpec`."""
     ANOTHER_CONTROLLER = "AnotherController"
-    """The upstream 5-spot controller is running, so this operator ignores all schedules."""
+    """The upstream 5-spot controller is running, so this operator ignores schedules without a slot."""
     FOREIGN_OBJECT = "ForeignObject"
     """An object that the machine needs already exists and has another owner."""
 
