@@ -11,13 +11,12 @@ from virtual.ups import BATTERY, MAINS, UPS_SPEC
 from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Pod
+from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Group, Reason
 from homelab_autoscaler.actions import claims, reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.power.result import ExitCode, PowerResult
-from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.job_identity import job_type
 
