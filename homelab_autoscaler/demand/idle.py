@@ -45,6 +45,7 @@ from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import BlockingPod, is_lasting, is_workload
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.hosts import claim_created_for
+from homelab_autoscaler.lifecycle.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.phase.history import has_booted_often
@@ -200,7 +201,8 @@ def pod_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
         return
     idle = claim.condition(ClaimCondition.IDLE)
     if claim.is_starting_up:
-        if claim_created_for(inputs, WAKE_ON_DEMAND):
+        # A wait for a running machine's Node has no deadline, so only a pod that still needs it may keep the claim.
+        if claim_created_for(inputs, WAKE_ON_DEMAND) and not unusable_node_wait(snapshot):
             yield MachineRequest(WAKE_ON_DEMAND, claim.spec.requested_by or "")
     elif idle and stored_need(claim):
         # A foreign cordon suggests that a machine is down for repairs, and no pod could use it anyway.

@@ -438,6 +438,7 @@ def test_switch_outage_runs_one_job_at_a_time_for_each_machine_and_powers_nothin
         claim_until_ready(cluster, name)
     cluster.run(120)
     first_write, card.drops_probes = len(cluster.writes()), True
+    card.packets.clear()
     for is_disconnected in (True, False):
         for name in machines:
             cluster.set_behaviour(name, kubelet_hung=is_disconnected)
