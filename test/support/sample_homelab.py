@@ -16,9 +16,13 @@ from harness.builders import job_template
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL, SCRIPT, WAKE_ON_DEMAND
 from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.lifecycle.requests import MachineRequest
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.requests import On, StoredRequests
 from homelab_autoscaler.web.routes import WebUI
 from homelab_autoscaler.web.server import WebServer
 from homelab_autoscaler.web.standalone import standalone_source
@@ -133,6 +137,14 @@ class SampleHomelab:
         """Patch the status of an object."""
         self.plane.client.patch(f"{self.path(kind, version)}/{name}/status", {"status": status})
 
+    def request(self, slot, *requests):
+        """Report the requests for a machine."""
+        self.report("Node", slot, {"requests": [request.to_status().to_json() for request in requests]})
+
+    def stored(self, slot):
+        """Return a slot's stored requests."""
+        return StoredRequests.read(Node.from_json(self.plane.client.get(f"{self.path('Node')}/{slot}")))
+
     def remove(self, kind, name, version=API_VERSION):
         self.plane.client.delete(f"{self.path(kind, version)}/{name}")
 
@@ -185,13 +197,19 @@ class SampleHomelab:
     def _create_active_machines(self):
         for name, phase, hours, call, spec in (
             ("rack-1-7f4b9c00", "ready", 5.5, "WakeOnDemand", {"requestedBy": "pod ai/ollama-0"}),
-            ("rack-2-c81e02aa", "ready", 1.5, "Manual", {"expiresAt": self.ago(-3)}),
+            ("rack-2-c81e02aa", "ready", 1.5, "Manual", {"requestedBy": "bob"}),
             ("rack-3-19d6f3b4", "booting", 0.01, "IncreaseSize", {"deadlineAt": self.ago(-0.24)}),
         ):
             claim_spec = {"slotRef": {"name": name[:6]}, "request": {"call": call, "group": "rack"}}
             claim_spec |= {"requestedAt": self.ago(hours), **spec}
             self.put("NodeClaim", name, {"phase": phase, "startedAt": self.ago(hours)}, spec=claim_spec)
             self.event(name, "NodeClaim", name, "ClaimBooting", f"machine {name[:6]} is being powered on", hours)
+        on = On((self.now + timedelta(hours=3)).replace(microsecond=0), "bob")
+        self.request("rack-1", MachineRequest(WAKE_ON_DEMAND, "pod ai/ollama-0"))
+        self.request("rack-2", MachineRequest(MANUAL, on.by, on.until), MachineRequest(SCRIPT, "backup"))
+        self.request("rack-3", MachineRequest(AUTOSCALER))
+        annotations = {StoredRequests.annotation: StoredRequests(on=on).serialize()}
+        self.plane.client.patch(f"{self.path('Node')}/rack-2", {"metadata": {"annotations": annotations}})
         pod = {"containers": [{"name": "power", "image": "power"}], "restartPolicy": "Never"}
         interim_types = ["SuccessCriteriaMet"] if self.plane.minor > 30 else []
         job_conditions = [{"type": kind, "status": "True"} for kind in (*interim_types, "Complete")]

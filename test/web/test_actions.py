@@ -21,7 +21,7 @@ from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, On, StoredRequests
 from homelab_autoscaler.web.controls.bodies import ClaimBody
 from homelab_autoscaler.web.controls.targets import ScheduleTarget
 from homelab_autoscaler.web.endpoints import openapi
@@ -37,9 +37,10 @@ def get(homelab, kind, name, version="infra.homecluster.dev/v2alpha1"):
     return response.json() if response.status == 200 else None
 
 
-def claims(homelab, machine):
-    items = homelab.plane.client.list(homelab.path("NodeClaim"))["items"]
-    return [claim for claim in items if claim["spec"]["slotRef"]["name"] == machine]
+def add_claim(homelab, machine):
+    """Create the claim that the operator would create."""
+    spec = {"slotRef": {"name": machine}, "request": {"call": "Manual", "group": machine}}
+    homelab.put("NodeClaim", machine, {"phase": "ready"}, labels={names.LABEL_NODE: machine}, spec=spec)
 
 
 def hours_until(timestamp):
@@ -77,7 +78,7 @@ def add_pod(homelab, machine):
     [
         (
             "machine/homelab/rack-3",
-            ["Power off (release)…", "Keep off…", "Reclaim…"],
+            [*POWER_ON, "Keep off…", "Reclaim…"],
         ),  # Cluster Autoscaler has claimed it.
         (
             "machine/homelab/rack-2",
@@ -98,49 +99,41 @@ def test_shed_pool_offers_no_power_on_and_rejects_it(homelab, alice):
         homelab.report("Group", "rack", {"ups": {"state": "Shedding"}})
         homelab.plane.eventually(lambda: "1h" not in alice.menu("machine/homelab/rack-4"), "no button")
         response = alice.act("machines/homelab/rack-4/claim")
-    assert (response.status, claims(homelab, "rack-4")) == (409, [])
+    assert (response.status, homelab.stored("rack-4").on) == (409, None)
     assert "power cut" in response.json["error"]
     wait_for_menu(homelab, alice, "machine/homelab/rack-4", "1h")
 
 
-def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, alice, machine):
+def test_buttons_store_the_request_in_the_users_name_and_change_its_end(homelab, alice, machine):
     key = f"machine/homelab/{machine}"
     response = alice.submit(alice.menu(key)["1h"])
-    (created,) = claims(homelab, machine)
-    assert (response.status, created["spec"]["requestedBy"]) == (303, ALICE)
-    assert hours_until(created["spec"]["expiresAt"]) == 1
+    on = homelab.stored(machine).on
+    assert (response.status, on.by, hours_until(format_time(on.until))) == (303, ALICE, 1)
     assert f"{machine} is claimed until <time" in response.text
-    assert "Power off (release)…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
+    assert "Release…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
     assert "is claimed" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
     page = f"/dashboard/machines/homelab/{machine}"
-    assert f"Requested by a user ({ALICE})" in alice.get(page).text
     assert "homelab-autoscaler unclaim" not in alice.get(page).text
     assert alice.submit(alice.menu("machine", page)["4h"]).headers["Location"].startswith(page)
-    assert hours_until(claims(homelab, machine)[0]["spec"]["expiresAt"]) == 4
+    assert hours_until(format_time(homelab.stored(machine).on.until)) == 4
     alice.submit(alice.menu("machine", page)["Until released"])
-    (changed,) = claims(homelab, machine)
-    assert (changed["metadata"]["uid"], changed["spec"].get("expiresAt")) == (created["metadata"]["uid"], None)
+    assert homelab.stored(machine).on == On(by=ALICE)
 
 
 def test_keep_off_lasts_until_a_time_or_until_it_is_undone(homelab, alice, machine):
-    def stored():
-        return json.loads(get(homelab, "Node", machine)["metadata"].get("annotations", {}).get(KeepOff.annotation, "0"))
-
-    key, end = (
-        f"machine/homelab/{machine}",
-        format_time((datetime.now(UTC) + timedelta(hours=3)).replace(microsecond=0)),
-    )
-    alice.submit(alice.open_form(alice.menu(key)["Keep off…"])[1], until=end)
-    assert stored() == {"by": ALICE, "until": end}
+    key, end = f"machine/homelab/{machine}", (datetime.now(UTC) + timedelta(hours=3)).replace(microsecond=0)
+    alice.submit(alice.open_form(alice.menu(key)["Keep off…"])[1], until=format_time(end))
+    assert homelab.stored(machine).off == Off(end, ALICE)
     assert f"kept off by {ALICE} until" in alice.get(f"/dashboard/machines/homelab/{machine}").text
-    alice.submit(alice.open_form(alice.menu(key)["Change the keep-off…"])[1], until=end, no_end="true")
-    assert stored() == {"by": ALICE}
+    alice.submit(alice.open_form(alice.menu(key)["Change the keep-off…"])[1], until=format_time(end), no_end="true")
+    assert alice.act(f"machines/homelab/{machine}/release").status == 409
+    assert homelab.stored(machine).off == Off(by=ALICE)
     alice.submit(alice.menu(key)["Undo the keep-off"])
-    assert not stored()
+    assert homelab.stored(machine) == StoredRequests()
     alice.act(f"machines/homelab/{machine}/keep-off")
     menu = wait_for_menu(homelab, alice, key, "Undo the keep-off")
-    assert "It is no longer kept off" in alice.submit(menu["1h"]).text
-    assert (bool(stored()), len(claims(homelab, machine))) == (False, 1)
+    assert "Before, it was kept off" in alice.submit(menu["Until released"]).text
+    assert homelab.stored(machine) == StoredRequests(on=On(by=ALICE))
 
 
 def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, alice, machine):
@@ -165,7 +158,6 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
 
 def test_claim_in_a_frozen_pool_warns_whether_it_expires_before_the_freeze_ends(alice, machine):
     alice.act(f"pools/homelab/{machine}/freeze", {"for": "6h"})
-    # The first request creates the claim, and the others change its end.
     for body, ending in (
         ({"for": "1h"}, "does not boot at all, and a machine that is on stays on until the freeze ends."),
         ({"for": "7h"}, "counts toward the claim's duration."),
@@ -186,7 +178,7 @@ def test_errors_before_the_handler_are_json_too(homelab, port, alice):
     for status, response in responses.items():
         assert (response.status, list(response.json)) == (status, ["apiVersion", "error"])
     assert "Content-Type: application/json" in responses[415].json["error"]
-    assert claims(homelab, "rack-4") == []
+    assert homelab.stored("rack-4").on is None
 
 
 def test_local_times_around_daylight_saving_changes_are_not_guessed_early():
@@ -197,20 +189,19 @@ def test_local_times_around_daylight_saving_changes_are_not_guessed_early():
         ClaimBody.parse({"until": "2026-03-29T02:30", "timeZone": ZONE}).end(now, year)
 
 
-def test_confirmation_lists_the_pods_and_does_not_release_a_later_claim(homelab, alice, machine):
+def test_confirmation_lists_the_pods_and_does_not_release_a_later_request(homelab, alice, machine):
     add_pod(homelab, machine)
-    alice.act(f"machines/homelab/{machine}/claim")
+    add_claim(homelab, machine)
+    alice.act(f"machines/homelab/{machine}/claim", {"for": "1h"})
     link = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Power off (release)…")["Power off (release)…"]
     text, stale_url = alice.open_form(link)
     assert f"homelab/on-{machine}" in text
-    (first,) = claims(homelab, machine)
-    homelab.remove("NodeClaim", first["metadata"]["name"])
-    assert alice.act(f"machines/homelab/{machine}/claim").status == 200  # This claim has the same name.
+    assert alice.act(f"machines/homelab/{machine}/claim").status == 200
     for url in (stale_url, link):  # The link has no revision at all.
         assert "has changed since it was shown" in alice.submit(url).text
-        assert len(claims(homelab, machine)) == 1
-    assert "will be drained and powered off" in alice.submit(alice.open_form(link)[1]).text
-    assert claims(homelab, machine) == []
+        assert homelab.stored(machine).on
+    assert f"{machine} is released" in alice.submit(alice.open_form(link)[1]).text
+    assert homelab.stored(machine).on is None
 
 
 def test_simultaneous_and_repeated_requests_extend_a_schedule_once(homelab, alice, machine):
@@ -249,15 +240,12 @@ def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, mac
     assert override(homelab, machine) is None
 
 
-def test_closed_schedule_needs_force_and_undoing_an_extension_asks_first(homelab, alice, machine):
+def test_closed_schedule_allows_power_on_and_undoing_an_extension_asks_first(homelab, alice, machine):
     add_schedule(homelab, machine, is_open=False)
     key = f"machine/homelab/{machine}"
     menu = wait_for_menu(homelab, alice, key, "Skip the next window…")
-    response = alice.act(f"machines/homelab/{machine}/claim")
-    assert (response.status, claims(homelab, machine)) == (409, [])
-    assert "`force`" in response.json["error"]
     alice.submit(menu["Until released"])
-    assert len(claims(homelab, machine)) == 1
+    assert homelab.stored(machine).on
     alice.act(f"schedules/homelab/{machine}/extend", {"for": "1h"})
     wait_for_menu(homelab, alice, key, "Undo the extension…")
 
@@ -272,23 +260,6 @@ def test_undo_button_that_did_not_ask_first_is_rejected_once_it_would_drain_the_
     homelab.plane.client.patch(f"{homelab.path('ScheduledMachine', SCHEDULE_VERSION)}/{machine}", closed)
     assert "has changed since it was shown" in alice.submit(stale_url["Undo the extension"]).text
     assert override(homelab, machine) == extended
-
-
-def test_manual_power_on_outside_the_window_is_kept_on_with_force(homelab, alice, machine):
-    add_schedule(homelab, machine, is_open=False)
-    request = {"call": "ManualPowerOn", "group": machine}
-    spec = {"slotRef": {"name": machine}, "request": request, "expiresAt": homelab.ago(-2)}
-    homelab.put("NodeClaim", f"{machine}-button", labels={names.LABEL_NODE: machine}, spec=spec)
-    key = f"machine/homelab/{machine}"
-    wait_for_menu(homelab, alice, key, "Skip the next window…")
-    menu = wait_for_menu(homelab, alice, key, "Power off (release)…")
-    assert f"{machine} is claimed" in alice.submit(menu["Until released"]).text
-
-
-def test_form_says_that_a_claim_ends_with_the_open_window(homelab, alice, machine):
-    add_schedule(homelab, machine, is_open=True)
-    menu = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Skip this window…")
-    assert "ends earlier if the window" in alice.open_form(menu["Until a time…"])[0]
 
 
 def test_viewer_causes_only_one_warning_event_however_many_actions_they_try(homelab, port, alice, machine):
@@ -328,12 +299,15 @@ def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, m
     assert get(homelab, "NodeReclaim", machine) is None
 
 
-def test_user_who_may_only_create_claims_cannot_change_the_end_of_one(homelab, port):
-    create = {"apiGroups": GROUPS, "resources": ["nodeclaims"], "verbs": ["create"]}
-    user = WebClient(port, create_user(homelab.plane, "starter", READ, create))
-    assert (list(user.menu("machine/homelab/rack-4")), user.menu("machine/homelab/rack-2")) == (POWER_ON, {})
-    assert user.menu("machine/homelab/desk-1") == {}, "overriding its schedule needs the verb force"
-    assert 'starter" may not' in user.act("machines/homelab/rack-2/claim", {"for": "1m"}).json["error"]
+def test_user_who_may_only_patch_slots_can_neither_set_nor_replace_a_keep_off(homelab, port, alice, machine):
+    patch = {"apiGroups": GROUPS, "resources": ["nodes"], "verbs": ["patch"]}
+    user = WebClient(port, create_user(homelab.plane, "starter", READ, patch))
+    assert list(user.menu(f"machine/homelab/{machine}")) == POWER_ON
+    alice.act(f"machines/homelab/{machine}/keep-off")
+    for action in ("claim", "keep-off", "undo-keep-off"):
+        assert 'starter" may not' in user.act(f"machines/homelab/{machine}/{action}").json["error"]
+    assert user.act(f"machines/homelab/{machine}/release").status == 409
+    assert homelab.stored(machine) == StoredRequests(off=Off(by=ALICE))
 
 
 def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, machine, monkeypatch):
@@ -402,9 +376,9 @@ def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclai
         ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u009b"}', 422, "contains a control character"),
         ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u202e"}', 422, "contains a control character"),
         ("machines/homelab/rack-4/reclaim", '{"reason": "\\ud800"}', 422, "reason: "),
-        ("machines/homelab/rack-4/release", "{}", 409, "has no claim"),
+        ("machines/homelab/rack-4/release", "{}", 409, "has no request"),
         ("machines/homelab/rack-4/return", "{}", 409, "is not reclaimed"),
-        ("machines/homelab/rack-3/claim", "{}", 409, "already requested by Cluster Autoscaler"),
+        ("machines/homelab/rack-3/release", "{}", 409, "has no request that a user can release"),
         ("machines/homelab/rack-9/claim", "{}", 404, 'no machine "rack-9"'),
         ("machines/homelab/rack-4/explode", "{}", 404, "Unknown path"),
         ("pools/homelab/rack/freeze", "{}", 422, "until: a freeze needs an end"),
@@ -417,7 +391,7 @@ def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclai
 def test_bad_request_gets_a_clear_error_and_changes_nothing(homelab, alice, path, body, status, error):
     def objects():
         paths = [
-            *map(homelab.path, ("NodeClaim", "NodeReclaim", "Group")),
+            *map(homelab.path, ("Node", "NodeReclaim", "Group")),
             homelab.path("ScheduledMachine", SCHEDULE_VERSION),
         ]
         return [homelab.plane.client.list(path)["items"] for path in paths]
@@ -473,12 +447,13 @@ def test_responses_match_the_served_openapi_description(homelab, alice, machine)
     description = alice.get("/api/v1/openapi.json").json
     assert description == openapi()
     add_pod(homelab, machine)
+    add_claim(homelab, machine)
     path = f"machines/homelab/{machine}"
     claimed, preview = alice.act(f"{path}/claim"), alice.preview(f"{path}/release")
     assert preview.json["pods"] == {"names": [f"homelab/on-{machine}"], "hidden": 0, "incomplete": ""}
-    assert len(claims(homelab, machine)) == 1
+    assert homelab.stored(machine).on
     assert alice.act(f"{path}/release", {"revision": preview.json["revision"]}).status == 200
-    assert claims(homelab, machine) == []
+    assert homelab.stored(machine).on is None
     documents = {"ActionResult": claimed, "ActionPreview": preview, "Error": alice.act(f"{path}/release")}
     for name, response in (documents | {"Pool": alice.get("/api/v1/pool")}).items():
         jsonschema_rs.validate(

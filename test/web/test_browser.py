@@ -85,7 +85,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
 
 def test_keyboard_can_open_a_machine_and_copy_a_command(window, origin):
     page = open_tab(window, origin)
-    expect(row(page, "rack-2")).to_contain_text("expires in 3h")
+    expect(row(page, "rack-2")).to_contain_text("requested by a user (bob), until")
     expect(row(page, "rack-3")).to_contain_text("must boot within")
     for key in ("Tab", "Tab", "Tab", "Enter"):
         page.keyboard.press(key)
@@ -94,7 +94,7 @@ def test_keyboard_can_open_a_machine_and_copy_a_command(window, origin):
     for key in ("Tab", "Tab", "Tab", "Enter"):
         page.keyboard.press(key)
     copied = eventually(lambda: page.evaluate("navigator.clipboard.readText()"), "something is copied")
-    assert copied == "homelab-autoscaler unclaim rack-1 -n homelab"
+    assert copied == "homelab-autoscaler claim rack-1 -n homelab"
 
 
 def test_tabs_share_one_stream_and_a_hidden_tab_hands_it_over(window, origin, homelab):

@@ -12,6 +12,8 @@ from browser_helpers import DESKTOP, PHONE, assert_usable, expect, open_tab, ope
 from rich.console import Console
 from sample_homelab import ZONE
 
+from homelab_autoscaler.claim.sources import MANUAL
+from homelab_autoscaler.lifecycle.requests import MachineRequest
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
 from homelab_simulation.demo.scenarios.base import ScenarioOptions
@@ -36,10 +38,6 @@ def sign_in(chromium, port, alice_token):
 
     with contextlib.ExitStack() as windows:
         yield open_overview
-
-
-def claims(homelab, machine):
-    return [claim for claim in homelab.plane.client.list(homelab.path("NodeClaim"))["items"] if machine in str(claim)]
 
 
 def save_screenshot(page, name, **options):
@@ -89,7 +87,7 @@ def test_machine_is_claimed_until_a_local_time_and_released(sign_in, homelab, ma
     menu.locator("summary").tap()
     menu.get_by_role("button", name="4h").tap()
     expect(notice).to_contain_text(f"{machine} is claimed until")
-    expect(menu).to_contain_text("Keep on")
+    expect(menu).to_contain_text("Release")
     menu.locator("summary").tap()
     menu.get_by_role("link", name="Until a time").tap()
     until = page.get_by_label(f"Until (time zone {zone})")
@@ -99,34 +97,14 @@ def test_machine_is_claimed_until_a_local_time_and_released(sign_in, homelab, ma
     shown = f"{end.hour}:{end:%M}" if has_javascript else f"{end.astimezone(UTC):%H:%M} UTC"
     expect(notice.locator("time")).to_contain_text(shown)
     expect(notice.locator(".card")).to_be_focused()
-    assert [datetime.fromisoformat(claim["spec"]["expiresAt"]) for claim in claims(homelab, machine)] == [end]
+    assert homelab.stored(machine).on.until == end
     notice.get_by_role("link", name="Close").tap()
     expect(notice).to_be_empty()
     menu.locator("summary").tap()
-    menu.get_by_role("link", name="Power off").tap()
-    page.get_by_role("button", name="Power off").tap()
-    expect(notice).to_contain_text("will be drained")
-    assert claims(homelab, machine) == []
-
-
-def test_power_off_names_the_pod_that_needs_the_machine_and_offers_keep_off(sign_in, homelab, alice, machine):
-    homelab.plane.client.patch(f"{homelab.path('Group')}/{machine}", {"spec": {"wakeOnDemand": {}}})
-    alice.act(f"machines/homelab/{machine}/claim")
-    container = {"name": "app", "image": "app", "resources": {"requests": {"cpu": "64"}}}
-    owner = {"apiVersion": "example.com/v1", "kind": "Model", "name": "llm", "uid": "llm", "controller": True}
-    metadata = {"name": f"on-{machine}", "ownerReferences": [owner]}
-    homelab.put("Pod", "", version="v1", metadata=metadata, spec={"containers": [container], "nodeName": machine})
-    page = sign_in(**PHONE)
-    row(page, machine).locator("summary").tap()
-    row(page, machine).get_by_role("link", name="Power off").tap()
-    expect(page.locator("#wake")).to_contain_text(f"{machine} stays on for pod homelab/on-{machine}")
-    assert_usable(page)
-    page.get_by_role("link", name="Keep off instead").tap()
-    expect(page.get_by_role("heading", level=1)).to_contain_text("Keep off")
-    assert_usable(page)
-    page.get_by_role("button", name="Keep off until undone").tap()
-    expect(page.locator("#notice")).to_contain_text(f"{machine} is kept off until you undo that")
-    expect(row(page, machine)).to_contain_text("kept off by")
+    menu.get_by_role("link", name="Release").tap()
+    page.get_by_role("button", name="Release").tap()
+    expect(notice).to_contain_text("is released")
+    assert homelab.stored(machine).on is None
 
 
 def test_live_update_keeps_the_open_menu_and_the_focus_and_a_stale_button_is_rejected(sign_in, homelab, alice, machine):
@@ -139,15 +117,16 @@ def test_live_update_keeps_the_open_menu_and_the_focus_and_a_stale_button_is_rej
     homelab.slot(f"a-{machine}", pool=machine)
     expect(row(page, f"a-{machine}")).to_be_visible()
     expect(page.get_by_role("heading", name=f"a-{machine}")).to_be_visible()
-    (claim,) = claims(homelab, machine)
-    expect(menu).to_contain_text("must boot")
+    stored = homelab.stored(machine)
+    homelab.request(machine, MachineRequest(MANUAL, "alice"))
+    expect(menu).to_contain_text("requested by a user (alice)")
     expect(menu.get_by_role("button", name="1h")).to_be_focused()
-    expect(menu).not_to_contain_text("Power off (release)…")
+    expect(menu).not_to_contain_text("Release…")
     page.keyboard.press("Enter")
     expect(page.locator("#notice")).to_contain_text("has changed since it was shown")
-    expect(menu).to_contain_text("Power off (release)…")
+    expect(menu).to_contain_text("Release…")
     expect(menu.locator("summary")).to_be_focused()
-    assert claims(homelab, machine) == [claim]
+    assert homelab.stored(machine) == stored
     assert_usable(page)
 
 

@@ -105,7 +105,7 @@ def test_viewer_sees_commands_instead_of_buttons_and_cannot_act(homelab, port, a
     viewer = WebClient(port, create_user(homelab.plane, "viewer", READ))
     for path in ("/dashboard", "/dashboard/machines/homelab/rack-1"):
         assert ["<summary" in user.get(path).text for user in (alice, viewer)] == [True, False]
-    assert "homelab-autoscaler unclaim rack-1" in viewer.get("/dashboard/machines/homelab/rack-1").text
+    assert "homelab-autoscaler unclaim rack-2" in viewer.get("/dashboard/machines/homelab/rack-2").text
     objects = {"machines": "rack-2", "pools": "rack", "schedules": "builds"}
     for control in CONTROLS:
         path = control.path.format(namespace="homelab", name=objects[control.target.collection])

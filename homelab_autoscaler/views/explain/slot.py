@@ -56,7 +56,7 @@ from homelab_autoscaler.views.explain.features import (
 from homelab_autoscaler.views.explain.hosts import active_dependents, describe_awaited_hosts
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
-from homelab_autoscaler.views.power_off import describe_power_off, why_stays_on
+from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
 from homelab_autoscaler.views.requests import request_reports
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
 
@@ -308,7 +308,9 @@ def _claim_actions(
         forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
         risk = ", which can lose data" if forces else ", which interrupts its pods"
         risk = ", as soon as no pod mounts its share" if slot.spec.probe else risk
-        yield commands.suggest(f"Power it off although it is requested{risk}", "keep-off", slot.name)
+        yield commands.suggest(
+            f"Overrule its requests and power it off{power_off_caveat(slot)}{risk}", "keep-off", slot.name
+        )
 
 
 def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder) -> Iterator[Action]:

@@ -14,15 +14,16 @@ from typing import TYPE_CHECKING, Any, Final
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
-from homelab_autoscaler.actions.access import Access, Action, required_access
+from homelab_autoscaler.actions.access import Access, required_access
 from homelab_autoscaler.install.permissions import WEB_ACCOUNT, WEB_ACCOUNT_PERMISSIONS, WEB_TOKEN_SECONDS
-from homelab_autoscaler.install.policies.users import RECLAIM
+from homelab_autoscaler.install.policies.users import KEEP_OFF, RECLAIM
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.slot.requests import StoredRequests, why_unreadable
 from homelab_autoscaler.web.auth.tokens import ClusterUser
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
+    from homelab_autoscaler.actions.access import Action
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.runtime.client.request import RequestInfo
     from homelab_autoscaler.web.auth.tokens import ClusterAccess
@@ -72,7 +73,7 @@ def _needed_access(client: Client, request: RequestInfo, body: Any) -> list[tupl
         return needed
     annotations = body.get("metadata", {}).get("annotations") or {}
     if request.kind is Node and _changes_off(client.get(Node, request.name, request.namespace), body):
-        needed.append((replace(named, verb=Action.KEEP_OFF), replace(named, verb="update")))
+        needed.append((replace(named, verb=KEEP_OFF), replace(named, verb="update")))
     elif request.kind is NodeReclaim:
         needed.append((replace(named, verb=RECLAIM),) if request.verb == "create" else _may_return(named, request.name))
     elif request.kind is ScheduledMachine and ("spec" in body or annotations.keys() - {ANNOTATION_OVERRIDE}):

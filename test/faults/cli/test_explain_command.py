@@ -2,7 +2,6 @@
 
 import json
 from contextlib import nullcontext
-from datetime import timedelta
 
 import pytest
 import yaml
@@ -11,12 +10,11 @@ from typer.testing import CliRunner
 from homelab_api import names
 from homelab_api.conditions import find_condition
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as explain_command
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -132,7 +130,7 @@ def leave_pool(cluster, _claim):
     [
         (cordon, "Cordoned", "cordoned", "kubectl uncordon node-m"),
         (scale_down, "ScalingDown", "Cluster Autoscaler", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
-        (cut_power, "NotReady", "no longer ready", "homelab-autoscaler unclaim m"),
+        (cut_power, "NotReady", "no longer ready", "homelab-autoscaler claim m"),
         (block_drain, "Draining", "lab/stays", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
         (protect, "KeptOn", "spec.allowControlPlane", "homelab-autoscaler claim m"),
         (reclaim, "Reclaimed", "rendering", "homelab-autoscaler return m"),
@@ -163,19 +161,6 @@ def test_claim_that_waits_for_a_cordoned_node_shows_the_fix_and_no_deadline(clus
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("blocker", ["freeze", "control plane"])
-@pytest.mark.matrix
-def test_expiry_announces_no_shutdown_that_a_guard_would_block(cluster, explain, blocker):
-    cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.clock.now() + timedelta(hours=1))
-    assert "The claim expires, and the machine is drained" in " ".join(explain("m").split())
-    if blocker == "freeze":
-        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
-    else:
-        patch_node(cluster, {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}})
-    assert "The claim expires. The machine stays on" in " ".join(explain("m").split())
-
-
-@pytest.mark.slow
 def test_machine_that_is_off_and_not_offered_because_of_a_cordon_shows_the_fix(cluster, explain):
     cluster.apply_group(nodeObjects="Keep")
     claim = cluster.claim_and_wait_until_ready()
@@ -187,8 +172,8 @@ def test_machine_that_is_off_and_not_offered_because_of_a_cordon_shows_the_fix(c
     assert "kubectl uncordon node-m" in explain("m")
 
 
-def test_unclaim_is_not_offered_as_power_off_for_owners_machine_without_kubelet(cluster, explain):
+def test_power_off_is_not_promised_for_owners_machine_without_kubelet(cluster, explain):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": ["steam"]}}))
     cluster.create_claim()
     cluster.run(5)
-    assert "powers off the machine only if its kubelet is running" in explain("m")
+    assert "power it off only if its kubelet is running" in explain("m")

@@ -39,4 +39,4 @@ def test_blocked_rollout_is_explained_until_it_wakes_the_machine(cluster, cli):
     assert "waits for machine m, which is being woken" in cli("explain", pod)
     assert "requested by a rollout (DaemonSet lab/agent)" in cli("status")
     cluster.run(20)
-    assert "It stays on until the rollout has ended" in cli("explain", "m")
+    assert "Requests: a rollout (DaemonSet lab/agent), until Wed 04 Mar" in cli("explain", "m")

@@ -119,11 +119,11 @@ EXPIRED = ["claim m --for 2m", 150]
 
 # The slot, the steps (seconds, an event or a command), and what users must see afterwards.
 STATES = {
-    "off": (CHECKED, [], ["status: m Off Off", "running=False", "stays off until a schedule or a user", "SKIP Probes"]),
+    "off": (CHECKED, [], ["status: m Off Off", "running=False", "stays off until it is requested", "SKIP Probes"]),
     "booting": (
         CHECKED,
         ["claim m --for 1h", 15],
-        ["Booting NoResponse .* does not respond", "as soon as its probes succeed", "expires, .* powered off when"],
+        ["Booting NoResponse .* does not respond", "as soon as its probes succeed", "explain: +a user, until .*Mar"],
     ),
     "ready": (
         CHECKED,
@@ -133,7 +133,7 @@ STATES = {
             "m - on it responds",
             "1 of 1 machines on, 1 requested",
             "running=True",
-            "Without a claim, it is powered off",
+            "When no request counts any more, it is powered off",
             "PASS Probes",
         ],
     ),
@@ -168,19 +168,19 @@ STATES = {
     "no check, claimed": (
         NO_CHECK,
         ["claim m --for 1h --wait"],
-        ["Only a user or a power cut", "expires, .* left on", "WARN ActivityCheck"],
+        ["any more, it is left on", "keep-off m", "WARN ActivityCheck"],
     ),
     "no check": (
         NO_CHECK,
         [*EXPIRED, "unclaim m"],
         ["Only a user or a power cut", "keep-off m --for", "menu: Power off", "running=True"],
     ),
-    "no check, released": (NO_CHECK, [ON, "unclaim m --wait"], ["output: .* m is off"]),
+    "no check, released": (NO_CHECK, [ON, "unclaim m", 60], ["output: .* will be left on", "running=True"]),
     "kept off": (NO_CHECK, [*EXPIRED, "keep-off m --wait"], ["output: .* m is off", "off because it is kept off"]),
-    "wake-only, claimed": (WAKE_ONLY, ["claim m --for 1h --wait"], ["never powers it off", "menu: Release"]),
+    "wake-only, claimed": (WAKE_ONLY, ["claim m --for 1h --wait"], ["left on, because .* no shutdown", "menu: Release"]),
     "wake-only": (
         WAKE_ONLY,
-        [ON, "unclaim m --force --wait", 10],
+        [ON, "unclaim m", 10],
         ["will be left on", "m is released", "never powers it off"],
     ),
     "wake-only, kept off": (
@@ -235,8 +235,8 @@ def test_all_surfaces_describe_the_state_without_a_node(cluster, state):
             printed += [line for line in run_cli(cluster, step).splitlines() if not step.startswith("freeze")]
     lines = [f"{name}: {line}" for name, lines in ({"output": printed} | surfaces(cluster)).items() for line in lines]
     assert not "\n".join(filter(NODE_WORDS.search, lines))
-    for pattern in expected:
-        assert re.search(pattern, "\n".join(lines)), "\n".join(lines)
+    missing = [pattern for pattern in expected if not re.search(pattern, "\n".join(lines))]
+    assert not missing, "\n".join([str(missing), *lines])
     if slot is WAKE_ONLY:
         assert not re.search("Power (it )?off|doctor: (WARN|FAIL)", "\n".join(lines))
         assert {key.split()[-1] for key in metrics["slot_condition"]} <= {
@@ -252,19 +252,15 @@ def test_all_surfaces_describe_the_state_without_a_node(cluster, state):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("commands", [[(Switch.KEEP_OFF, b"ON")], [(Switch.KEEP_ON, b"ON"), (Switch.KEEP_ON, b"OFF")]])
-def test_home_assistant_powers_off_unclaimed_machine_without_check(cluster, commands):
+def test_home_assistant_powers_off_unclaimed_machine_without_check(cluster):
     cluster.add_standalone_machine(slot=NO_CHECK)
     cluster.press_power_button()
     cluster.run(130)
     runner = CommandRunner(Actor(cluster.client, cluster.clock), timedelta(hours=1))
-    for switch, payload in commands:
-        result = runner.run(
-            Command.parse(device(cluster), switch, payload, retained=False, received_at=cluster.seconds)
-        )
-        assert result.startswith("Done")
-        assert not NODE_WORDS.search(result)
-        cluster.run(5)
+    command = Command.parse(device(cluster), Switch.KEEP_OFF, b"ON", retained=False, received_at=cluster.seconds)
+    result = runner.run(command)
+    assert result.startswith("Done")
+    assert not NODE_WORDS.search(result)
     cluster.run(60)
     assert (cluster.commands()[-1], device(cluster).sensors["running"]) == ("off", False)
 

@@ -17,7 +17,7 @@ from homelab_autoscaler.home_assistant.discovery import Topics
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.home_assistant, pytest.mark.timeout(1500)]
 
@@ -234,7 +234,7 @@ def test_action_on_all_switches_changes_only_keep_on(lab, home, start_bridge):
 
     def records():
         freeze = Freeze.read(client.get(Group, "pool", namespace))
-        return KeepOff.read(lab.slot), client.list(NodeReclaim, namespace).items, freeze
+        return StoredRequests.read(lab.slot).off, client.list(NodeReclaim, namespace).items, freeze
 
     def turn_all(position):
         before, logged = records(), bridge.log().count("turn_on")
@@ -245,7 +245,7 @@ def test_action_on_all_switches_changes_only_keep_on(lab, home, start_bridge):
     bridge = start_bridge()
     until_states(lab, home, dict.fromkeys(others, "off"))
     turn_all("on")
-    assert len(lab.pool.claims()) == 1
+    assert StoredRequests.read(lab.slot).on
     home.turn("on", others)
     until_states(lab, home, dict.fromkeys(others, "on"))
     turn_all("off")
@@ -264,7 +264,7 @@ def test_number_keeps_a_machine_off_for_hours(lab, home, start_bridge):
     until_states(lab, home, {keep_on: "off", keep_off: "on", hours: "8", status: "Off"})
     home.turn("on", keep_on)
     bridge.until_logged("Turn off the switch Keep off first")
-    assert (KeepOff.read(lab.slot).by, lab.commands) == ("Home Assistant", ["on", "off"])
+    assert (StoredRequests.read(lab.slot).off.by, lab.commands) == ("Home Assistant", ["on", "off"])
     home.call("services/number/set_value", {"entity_id": hours, "value": 0})
     until_states(lab, home, {keep_off: "off"})
     home.turn("on", keep_off)

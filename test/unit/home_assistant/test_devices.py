@@ -6,14 +6,12 @@ import re
 import pytest
 from harness.builders import Builders, timestamp_at
 
-from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.home_assistant.commands import Command, reject_action_on_all_switches
 from homelab_autoscaler.home_assistant.devices import DeviceReader, HomeAssistantDevice, Switch
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.manual_request import ManualRequest
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.requests import On, StoredRequests, UserRequest
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 
@@ -60,28 +58,18 @@ def test_commands_are_rejected_only_if_several_kinds_of_switch_all_get_the_same(
     assert [command.switch for command in checked if command.turn_on is None] == rejected
 
 
-@pytest.mark.parametrize("call", list(Call))
-def test_keep_on_shows_only_a_manual_claim(call):
-    device = read(Builders.slot(), claims=(Builders.claim(phase="ready", call=call),))
-    assert device.switches == {Switch.KEEP_ON: call is Call.MANUAL, Switch.KEEP_OFF: False}
-
-
 @pytest.mark.parametrize(
     ("record", "is_on"),
-    [({"call": "Manual"}, True), ({"call": "Adopt"}, False), ({"call": "Manual", "expiresAt": timestamp_at(0)}, False)],
+    [
+        (StoredRequests(on=On()), True),
+        (StoredRequests(on=On(Builders.at(1))), True),
+        (StoredRequests(on=On(Builders.at(0))), False),
+        (StoredRequests(adopted=True, scripts={"backup": UserRequest()}), False),
+    ],
 )
-def test_keep_on_shows_a_shed_manual_claim_until_it_expires(record, is_on):
-    slot = Builders.slot(
-        metadata={"annotations": {ShedClaim.annotation: json.dumps({"claimUid": "u", "expiresAt": None, **record})}}
-    )
-    assert read(slot).switches[Switch.KEEP_ON] is is_on
-
-
-def test_keep_on_shows_a_failed_claim_only_if_it_is_renewed():
-    failed = Builders.claim(phase="failed", call="Manual")
-    renewing = Builders.slot(metadata={"annotations": ManualRequest(failed.uid).to_annotation()})
-    positions = [read(slot, claims=(failed,)).switches[Switch.KEEP_ON] for slot in (renewing, Builders.slot())]
-    assert positions == [True, False]
+def test_keep_on_shows_only_the_users_setting_until_it_ends(record, is_on):
+    slot = Builders.slot(metadata={"annotations": {StoredRequests.annotation: record.serialize()}})
+    assert read(slot).switches == {Switch.KEEP_ON: is_on, Switch.KEEP_OFF: False}
 
 
 def test_energy_is_the_same_after_a_restart_and_decreases_only_with_a_new_slot():

@@ -40,19 +40,13 @@ def test_explain_shows_no_drain_deadline_before_drain_starts(make, settings):
     assert deadline_lines(make.snapshot(claim, node=make.node()), settings) == []
 
 
-def test_explain_shows_claim_expiry(make, settings):
-    claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": format_time(make.at(5400))})
-    (line,) = deadline_lines(make.snapshot(claim, node=make.node()), settings)
-    assert line.endswith("CET (in 1h30m): The claim expires, and the machine is drained and powered off.")
-
-
 def test_explain_outside_schedule_window_shows_next_opening_and_override(make, settings):
     def explain(closed_schedule):
         return explain_slot(make.snapshot(), settings, CommandBuilder(), closed_schedule=closed_schedule)
 
     closed = explain(ClosedSchedule("the window opens 2026-03-05T09:00:00+01:00", None))
     assert closed.next == "The window opens 2026-03-05T09:00:00+01:00."
-    assert [action.command for action in closed.actions] == ["homelab-autoscaler claim worker-01 --force"]
+    assert [action.command for action in closed.actions] == ["homelab-autoscaler claim worker-01"]
     (action,) = explain(ClosedSchedule("the kill switch is on", None, kill_switch=True)).actions
     assert "spec.killSwitch" in action.description
     assert action.command is None
