@@ -161,7 +161,7 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
         return {"platform": platform, "unique_id": f"{identifier}/{key}", "value_template": template, **options}
 
     components = {key: entity("sensor", key, _SENSORS[key]) for key in device.sensors}
-    if is_machine:
+    if "requests" in components:
         components["requests"]["json_attributes_topic"] = topics.state(device.id)
     # A component that has only a platform removes its entity. Leaving the component out would keep the entity.
     components |= {key: {"platform": "switch"} for key in (*Switch, *_REPLACED_KEYS.values())}

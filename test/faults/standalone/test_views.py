@@ -372,7 +372,7 @@ def test_explain_follows_the_chain_between_pod_guest_and_host(cluster):
     cluster.run(130)
     assert_prints(cluster, "explain m", r"^m is on .*\(vm\).* vm is on and ready because pod lab/build")
     assert web_detail(cluster).explanation.summary == run_cli(cluster, "explain m").splitlines()[0]
-    assert_prints(cluster, "unclaim m --wait", "stays on for machine vm.*power off machine vm first")
+    assert_prints(cluster, "unclaim m --wait", r"still requested by.*depends on it \(vm\)")
     assert_prints(cluster, "unclaim m --force --timeout 10s", "when it is not in use.*vm depends on this machine")
     assert_prints(cluster, "explain m", "vm depends on this machine.*because pod lab/build")
 
@@ -416,7 +416,7 @@ def test_explain_covers_pods_that_name_or_mount_a_machine(cluster):
     cluster.run(90)
     assert_prints(cluster, "explain pod/backup", "m is Ready")
     assert_prints(cluster, "explain m", "because pod lab/backup.*never ends, scale")
-    assert_prints(cluster, "unclaim m --wait", "stays on for pod lab/backup")
+    assert_prints(cluster, "unclaim m --wait", "still requested by.*pod lab/backup")
     assert not [line for line in doctor(cluster) if not line.startswith("PASS")]
     assert_prints(cluster, "keep-off m --timeout 10s", "timed out.*mounts its share")
     assert_prints(cluster, "explain m", "^m stays on [^\n]*mounts its share")
