@@ -8,14 +8,12 @@ from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
-from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
-from homelab_autoscaler.actions import claims, keep_offs
+from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -35,12 +33,12 @@ def alice(cluster):
 
 def keep_off(cluster, minutes=None):
     until = cluster.time.now().replace(microsecond=0) + timedelta(minutes=minutes) if minutes else None
-    keep_offs.keep_off(alice(cluster), cluster.slot(), until)
+    claims.keep_off(alice(cluster), cluster.slot(), until)
     return until
 
 
 def undo(cluster):
-    keep_offs.undo_keep_off(alice(cluster), cluster.slot())
+    claims.undo_keep_off(alice(cluster), cluster.slot())
 
 
 def wait_until_ready(cluster):
@@ -103,29 +101,15 @@ def test_window_is_not_skipped_if_its_claim_had_not_started(cluster):
     wait_until_ready(cluster)
 
 
-@pytest.mark.parametrize("value", ["{}", "true", "2026-03-05T09:00:00+01:00"])
+@pytest.mark.parametrize("value", ['{"off": {}}', '{"off": {"until": "2026-03-05T09:00:00+01:00"}}'])
 def test_annotation_from_kubectl_powers_a_booting_machine_off(cluster, value):
     add_machine(cluster)
     cluster.create_claim(call=Call.MANUAL)
     cluster.until("booting", cluster.commands)
-    cluster.annotate(cluster.slot(), {KeepOff.annotation: value})
+    cluster.annotate(cluster.slot(), {StoredRequests.annotation: value})
     cluster.run(5)
     wait_until_off(cluster)
     assert (cluster.power(), cluster.commands().count("on")) == ("off", 1)
-
-
-@pytest.mark.matrix
-@pytest.mark.parametrize("value", ["false", "", "null", '{"until": "tomorrow"}', '{"enabled": false}'])
-def test_unreadable_value_evicts_no_pod_even_when_the_claim_expires(cluster, value):
-    add_machine(cluster, wakeOnDemand={})
-    cluster.create_claim(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=40))
-    cluster.until("booting", cluster.commands)
-    cluster.annotate(cluster.slot(), {KeepOff.annotation: value})
-    wait_until_ready(cluster)
-    cluster.create_pod("build")
-    cluster.run(90)
-    assert (cluster.commands(), cluster.get(Pod, "build").deleting) == (["on"], False)
-    assert KeepOff.annotation in cluster.condition(cluster.slot(), "AnnotationUnreadable").message
 
 
 REQUESTS = {
@@ -140,7 +124,7 @@ REQUESTS = {
 @pytest.mark.parametrize("request_machine", REQUESTS.values(), ids=REQUESTS)
 def test_unreadable_value_blocks_boots_until_it_is_removed(cluster, request_machine):
     add_machine(cluster, wakeOnDemand={})
-    cluster.annotate(cluster.slot(), {KeepOff.annotation: "false"})
+    cluster.annotate(cluster.slot(), {StoredRequests.annotation: "false"})
     request_machine(cluster)
     cluster.run(3000)
     assert (cluster.commands(), cluster.slot().status.last_claim) == ([], None)
@@ -148,14 +132,7 @@ def test_unreadable_value_blocks_boots_until_it_is_removed(cluster, request_mach
     wait_until_ready(cluster)
 
 
-def test_claim_command_removes_an_unreadable_value(cluster):
-    add_machine(cluster)
-    cluster.annotate(cluster.slot(), {KeepOff.annotation: ""})
-    claims.claim(alice(cluster), cluster.slot(), None)
-    wait_until_ready(cluster)
-
-
-def test_shed_claim_is_not_restored_after_keep_off(cluster):
+def test_keep_off_during_a_power_cut_replaces_an_applied_claim(cluster):
     add_machine(cluster, ups={**UPS_SPEC, "resumeAfter": "10s"})
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.ups.report(LOW_BATTERY)
@@ -193,20 +170,9 @@ def test_claim_ends_keep_off_even_if_the_cache_lags(cluster):
     cluster.run(1)
     with pause_watch_events(cluster.operator, Node):
         expires_at = cluster.time.now().replace(microsecond=0) + timedelta(hours=1)
-        outcome = claims.claim(alice(cluster), cluster.slot(), expires_at)
+        claims.claim(alice(cluster), cluster.slot(), expires_at)
         cluster.run(2)
-    assert "no longer kept off" in outcome.messages[0]
-    cluster.until("ready", lambda: cluster.phase(outcome.written) == "ready", within=60)
-
-
-def test_rejected_claim_leaves_keep_off_in_effect(cluster):
-    add_machine(cluster)
-    cluster.claim_and_wait_until_ready()
-    keep_off(cluster)
-    cluster.run(1)
-    with pytest.raises(ActionError, match="is not off yet"):
-        claims.claim(alice(cluster), cluster.slot(), None)
-    assert KeepOff.read(cluster.slot()) == KeepOff(by="alice")
+    wait_until_ready(cluster)
 
 
 def test_pending_pod_gets_one_event_for_each_change_of_its_blocker(cluster):

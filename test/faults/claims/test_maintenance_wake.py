@@ -13,7 +13,6 @@ from virtual.operator import pause_watch_events
 from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
@@ -23,8 +22,8 @@ from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -50,7 +49,9 @@ def record(cluster, name="m"):
 
 
 def requesting(cluster):
-    return [(c.slot_name, c.spec.request.call, str(c.phase)) for c in cluster.claims() if c.wants_machine]
+    """Return the slot, the source of the first current request, and the phase of each live claim."""
+    live = (claim for claim in cluster.claims() if claim.wants_machine)
+    return [(claim.slot_name, entry.source, str(claim.phase)) for claim in live for entry in claim.status.requests[:1]]
 
 
 def start_wake(cluster, phase="ready", *, duration="1m", **machine):
@@ -145,7 +146,7 @@ BLOCKERS = {
         c.get(Group, "pool"), {Freeze.annotation: "2100-01-01T00:00:00Z" if on else None}
     ),
     "reclaim": _reclaim,
-    "keep-off": lambda c, on: c.annotate(c.slot(), {KeepOff.annotation: "true" if on else None}),
+    "keep-off": lambda c, on: c.annotate(c.slot(), {StoredRequests.annotation: '{"off": {}}' if on else None}),
     "maxSize": lambda c, on: c.apply_group(maxSize=0 if on else 1),
     "window": lambda c, on: _schedule(c, is_open=not on),
     "kill switch": lambda c, on: _schedule(c, kill_switch=on),
@@ -163,17 +164,6 @@ def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
     assert (cluster.claims(), record(cluster).last_wake_at) == ([], None)
     BLOCKERS[blocker](cluster, on=False)
     cluster.until("it is on", lambda: cluster.power() == "up", within=1000 if blocker == "reclaim" else 20, step=5)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("phase", ["booting", "ready"])
-def test_unclaim_is_not_undone(cluster, cli, phase):
-    start_wake(cluster, phase, boot_seconds=20)
-    cli.unclaim(["m"])
-    wait_until_free(cluster)
-    cluster.restart()
-    cluster.run(320)
-    assert (job_commands(cluster), cluster.claims(), record(cluster).failures) == (["on", "off"], [], 0)
 
 
 @pytest.mark.slow
@@ -233,7 +223,6 @@ def test_cordon_extends_the_wake_for_at_most_a_day(cluster, node_objects):
 REQUESTS = {
     "command": (Call.MANUAL, lambda _, cli: cli.claim(["m"])),
     "autoscaler": (Call.INCREASE_SIZE, lambda cluster, _: cluster.increase_size()),
-    "kubectl": (Call.MANUAL, lambda cluster, _: cluster.create_manual_claim("mine")),
     "schedule": (Call.SCHEDULE, lambda c, _: c.apply_schedule(schedule={"windows": [{"from": "9:00", "to": "23:00"}]})),
 }
 
@@ -245,22 +234,19 @@ REQUESTS = {
         ("command", "booting"),
         ("autoscaler", "ready"),
         ("autoscaler", "booting"),
-        ("kubectl", "ready"),
         ("schedule", "booting"),
     ],
 )
 @pytest.mark.matrix
-def test_request_takes_the_machine_over_without_a_power_command(cluster, cli, source, phase):
+def test_request_joins_the_claim_without_a_power_command(cluster, cli, source, phase):
     call, request = REQUESTS[source]
     start_wake(cluster, phase, duration="1h", boot_seconds=20)
     add_overdue(cluster, "next")
-    cluster.annotate(cluster.slot("next"), {KeepOff.annotation: "true"})
+    cluster.annotate(cluster.slot("next"), StoredRequests(off=Off()).to_annotation())
     request(cluster, cli)
-    cluster.until("handed over", lambda: requesting(cluster) == [("m", call, "ready")], within=90)
+    cluster.until("requested", lambda: requesting(cluster) == [("m", call, "ready")], within=90)
     assert (job_commands(cluster), cluster.target_size(), record(cluster).failures) == (["on"], 1, 0)
-    is_protected = names.ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations
-    assert is_protected is (source != "autoscaler")
-    cluster.annotate(cluster.slot("next"), {KeepOff.annotation: None})
+    cluster.annotate(cluster.slot("next"), {StoredRequests.annotation: None})
     cluster.until("the next machine is woken", lambda: cluster.power("next") == "up", within=30)
 
 

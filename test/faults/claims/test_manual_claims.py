@@ -68,7 +68,7 @@ def test_claim_for_missing_slot_fails_and_names_slot(cluster):
 
 def test_committed_claim_of_force_deleted_slot_is_deleted_without_a_shutdown(cluster):
     cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
+    claim = cluster.claim_and_wait_until_ready()
     cluster.kill_operator()
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.client.delete(Node, "m", "lab")

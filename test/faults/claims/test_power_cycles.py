@@ -4,6 +4,7 @@ Each scenario requests the machine, yields until the claim is ready, and then en
 """
 
 from contextlib import contextmanager
+from datetime import timedelta
 
 import pytest
 from virtual.activity import ACTIVITY_CHECK
@@ -14,8 +15,11 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Node, NodeClaim
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.script_claims import ScriptRequest
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions
 
 pytestmark = pytest.mark.faults
@@ -113,7 +117,25 @@ def dependency(cluster):
     cluster.delete_claim(claim)
 
 
+@contextmanager
+def script(cluster):
+    create_pool(cluster)
+    request = ScriptRequest(Actor(cluster.client, cluster.clock), cluster.slot())
+    request.renew()
+    yield
+    request.finish()
+
+
+@contextmanager
+def power_test(cluster):
+    create_pool(cluster)
+    cluster.annotate(cluster.slot(), PowerTest(cluster.clock.now() + timedelta(minutes=2), boots=True).to_annotation())
+    yield
+
+
 SCENARIOS = {
+    Call.SCRIPT: (script, ["on", "off"]),
+    Call.POWER_TEST: (power_test, ["on", "off"]),
     Call.DEPENDENCY: (dependency, ["on", "off"]),
     Call.MANUAL: (manual, ["on", "off"]),
     Call.ADOPT: (adoption, ["off"]),

@@ -5,7 +5,7 @@ from virtual.pending_pods import CAPACITY
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -39,7 +39,7 @@ def test_pod_keeps_a_manually_powered_on_machine_until_a_user_deletes_its_claim(
 
 def test_pod_does_not_keep_a_machine_that_is_kept_off(cluster):
     power_on_with_pod(cluster)
-    cluster.annotate(cluster.slot(), KeepOff(None).to_annotation())
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
     cluster.until("off", lambda: cluster.power() == "off", within=60)
 
 

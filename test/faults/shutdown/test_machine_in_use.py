@@ -14,7 +14,7 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.actions import claims, keep_offs
+from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
@@ -109,7 +109,7 @@ def power_button_with_kept_node(cluster, slot=REDFISH):
 def keep_off(cluster, slot=REDFISH, **group):
     boot(cluster, slot, **group)
     cluster.create_pod("app")
-    keep_offs.keep_off(user(cluster), cluster.slot(), None)
+    claims.keep_off(user(cluster), cluster.slot(), None)
 
 
 def delete_claim(cluster, slot=REDFISH):
@@ -250,7 +250,7 @@ def test_use_that_begins_during_an_image_pull_stops_the_users_container(cluster,
 
 
 def force(cluster):
-    claims.release(user(cluster), cluster.slot(), force=True)
+    claims.keep_off(user(cluster), cluster.slot(), None, force=True)
 
 
 def kill_switch(cluster):

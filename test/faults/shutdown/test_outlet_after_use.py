@@ -118,7 +118,7 @@ def test_machine_that_its_user_shut_down_is_woken_after_the_user_turns_the_outle
 @pytest.mark.parametrize("is_forced", [False, True])
 def test_machine_that_the_operator_powered_off_after_use_is_woken(cluster, outlet, is_forced):
     if is_forced:
-        claims.release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+        claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     else:
         cluster.scripts.use["m"].login = ""
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", within=900, step=10)
@@ -129,7 +129,7 @@ def test_machine_that_the_operator_powered_off_after_use_is_woken(cluster, outle
 
 @pytest.mark.exhaustive
 def test_machine_is_woken_after_the_result_of_its_forced_shutdown_is_lost(cluster, outlet):
-    claims.release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.until("off", lambda: cluster.power() == "off", step=0.5)
     cluster.kill_operator()
     for job in cluster.jobs():

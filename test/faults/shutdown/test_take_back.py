@@ -13,7 +13,7 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
-from homelab_autoscaler.actions import claims, keep_offs
+from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.power.result import ExitCode, PowerResult
@@ -319,12 +319,12 @@ def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending, wake_on_de
     boot(cluster, call=Call.MANUAL, drain={"timeout": "10s"}, wakeOnDemand=wake_on_demand)
     block_drain(cluster)
     until = cluster.time.now() + timedelta(seconds=33) if ending == "expiry" else None
-    keep_offs.keep_off(user(cluster), cluster.slot(), until)
+    claims.keep_off(user(cluster), cluster.slot(), until)
     assert_stays_cordoned(cluster, 30)
     message = cluster.condition(cluster.slot(), "DrainBlocked").message
     assert message.index("keep-off m --undo") < message.index("--force")
     if ending == "undo":
-        keep_offs.undo_keep_off(user(cluster), cluster.slot())
+        claims.undo_keep_off(user(cluster), cluster.slot())
     elif ending == "claim":
         request_by_user(cluster)
     assert_taken_back(cluster)
@@ -340,9 +340,9 @@ def test_machine_is_its_owners_again_after_an_undone_keep_off(cluster):
     cluster.start()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     block_drain(cluster)
-    keep_offs.keep_off(user(cluster), cluster.slot(), None)
+    claims.keep_off(user(cluster), cluster.slot(), None)
     assert_stays_cordoned(cluster, 20)
-    keep_offs.undo_keep_off(user(cluster), cluster.slot())
+    claims.undo_keep_off(user(cluster), cluster.slot())
     cluster.client.delete(Pod, "db", NAMESPACE)
     cluster.run(200)
     assert (cluster.power(), cluster.get(NodeReclaim, "m").spec.source) == ("up", "PowerButton")
@@ -386,7 +386,7 @@ TOLERATES_ALL = {"tolerations": [{"operator": "Exists"}]}
 def test_drain_waits_instead_of_evicting_replacements(cluster, spec, cause, pod_count):
     boot(cluster)
     deploy(cluster, **spec)
-    keep_offs.keep_off(user(cluster), cluster.slot(), None)
+    claims.keep_off(user(cluster), cluster.slot(), None)
     cluster.run(20)
     cluster.restart()
     cluster.run(20)
@@ -402,7 +402,7 @@ def test_override_goes_on_without_the_replacement_which_wakes_no_machine(cluster
     boot(cluster, ups=UPS_SPEC, nodeObjects="Delete")
     deploy(cluster, **TOLERATES_ALL)
     if override == "force":
-        claims.release(user(cluster), cluster.slot(), force=True)
+        claims.keep_off(user(cluster), cluster.slot(), None, force=True)
     cluster.apply_schedule(schedule=ALL_DAY, mode="OnDemand", killSwitch=override == "kill switch")
     cluster.ups.report(LOW_BATTERY if override == "power cut" else MAINS)
     cluster.until("off", lambda: cluster.power() == "off", within=60)

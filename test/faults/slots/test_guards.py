@@ -38,7 +38,7 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.device_conflicts import PowerDevices
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -139,7 +139,7 @@ def check_kept_off(cluster, operation):
     """No startup Job runs for a claim that was created just before its machine was kept off."""
     trigger = prepare_operation(cluster, operation)
     expect_uncached_check_to_block(
-        cluster, operation, trigger, lambda: cluster.annotate(cluster.slot(), {KeepOff.annotation: "{}"})
+        cluster, operation, trigger, lambda: cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
     )
 
 
@@ -557,7 +557,7 @@ def check_unreachable_after_use(cluster, operation):
     """A shutdown that waits for the end of a login is cancelled if the machine goes silent."""
     cluster.scripts.use["m"].login = "alice is logged in"
     prepare_operation(cluster, operation, slot={"activityCheck": ACTIVITY_CHECK})
-    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
     cluster.run(30)
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(150)
@@ -586,7 +586,7 @@ def check_unprobed(cluster, operation):
 
     trigger = prepare_standalone_operation(cluster, operation, activityCheck=None)
     if operation == "shutdown":
-        trigger = partial(cluster.annotate, cluster.slot(), KeepOff().to_annotation())
+        trigger = partial(cluster.annotate, cluster.slot(), StoredRequests(off=Off()).to_annotation())
     expect_uncached_check_to_block(cluster, operation, trigger, change_port)
 
 
@@ -636,7 +636,9 @@ def check_dependent_running(cluster, operation):
     prepare_standalone_operation(cluster, operation)
     cluster.add_machine("guest", slot={"dependsOn": ["m"]}, **FAST)
     cluster.claim_and_wait_until_ready("guest")
-    expect_no_job(cluster, operation, lambda: cluster.annotate(cluster.slot(), KeepOff().to_annotation()))
+    expect_no_job(
+        cluster, operation, lambda: cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
+    )
 
 
 SCENARIOS = {

@@ -8,7 +8,7 @@ from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -19,11 +19,11 @@ OLD, NEW, OWN = ({"key": key, "effect": "NoSchedule"} for key in ("old", "new", 
 @pytest.fixture
 def claim(cluster):
     """The ready claim of a machine in a pool without wake on demand. The user has tainted its Node."""
-    cluster.apply_group(nodeObjects="Keep", nodeTaints=[OLD])
+    cluster.apply_group(nodeObjects="Keep", nodeTaints=[OLD], adoptRunningMachines=True)
     cluster.apply_group("new", nodeObjects="Keep", nodeTaints=[NEW], wakeOnDemand={"idleTimeout": "2m"})
-    cluster.add_machine(boot_seconds=3, stop_seconds=1)
-    claim = cluster.create_claim("m", Call.ADOPT)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.add_machine(boot_seconds=3, stop_seconds=1, on=True)
+    cluster.until("adopted", lambda: any(claim.phase == "ready" for claim in cluster.claims()))
+    (claim,) = cluster.claims()
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"taints": [OLD, OWN]}}))
     cluster.run(5)
     return claim

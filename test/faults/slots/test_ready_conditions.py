@@ -11,7 +11,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 from kube_sandbox.apiserver import Fault
 
 ALWAYS = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}
@@ -62,7 +62,7 @@ def test_slot_and_schedule_are_not_ready_when_requested_machine_loses_power(clus
 
 def test_schedule_is_ready_while_its_machine_is_kept_off_in_a_window(cluster):
     cluster.add_machine()
-    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
     cluster.apply_schedule(schedule=ALWAYS)
     cluster.run(5)
     assert state(cluster.scheduled_machine()) == "True SlotBusy"
@@ -135,8 +135,8 @@ def test_no_status_is_degraded_for_argo_cd_during_keep_off_and_reclaim(cluster, 
     cluster.run(150)
     start = len(cluster.writes())
     for step in (
-        lambda: cluster.annotate(cluster.slot(), KeepOff().to_annotation()),
-        lambda: cluster.annotate(cluster.slot(), {KeepOff.annotation: None}),
+        lambda: cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation()),
+        lambda: cluster.annotate(cluster.slot(), {StoredRequests.annotation: None}),
         lambda: cluster.client.create_json(NodeReclaim, reclaim, "lab"),
         lambda: cluster.client.patch(ScheduledMachine, "hours", "lab", enable),
         lambda: cluster.client.delete(NodeReclaim, "m", "lab"),

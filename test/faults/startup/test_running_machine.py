@@ -176,7 +176,7 @@ def test_claim_keeps_waiting_while_machine_reboots(cluster, call, boot_seconds, 
 
 def test_waiting_machine_keeps_its_node_and_cordon_during_a_long_network_partition(cluster):
     start_machine_without_slot(cluster)
-    claim = create_slot_and_claim(cluster)
+    claim = create_slot_and_claim(cluster, Call.MANUAL)
     cluster.run(30)
     node_uid = cluster.node().uid
     cluster.set_behaviour("m", kubelet_hung=True)

@@ -9,7 +9,7 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -100,7 +100,7 @@ def test_waiting_claim_gets_a_later_deadline_when_less_than_670_seconds_remain(
 def test_older_claim_that_waits_for_something_else_does_not_hold_up_the_circuit(cluster):
     add_machines(cluster, "abc")
     claim_in_order(cluster, "abc")
-    cluster.annotate(cluster.slot("b"), {KeepOff.annotation: "unreadable"})
+    cluster.annotate(cluster.slot("b"), {StoredRequests.annotation: "unreadable"})
     cluster.until("c boots", lambda: cluster.commands("c"), within=30)
     assert cluster.commands("b") == []
 

@@ -60,11 +60,12 @@ READABLE_STATUS_FIELDS = {
     "meters": "a power Job is told which meters have worked before; it never selects an operation",
     "model_copy": "not a field: the UPS controller builds the status that it writes",
     "probe": "the observation of a standalone machine; a guard waits until this process has confirmed it",
+    "requests": "the status writer compares it, and `explain` reads it outside the operator",
     "ups": "the state of a power cut and its timers must survive a restart",
     "observed_generation": "shows whether the spec has changed",
     "spot_schedule": "the last known answer of a schedule provider must survive a restart",
     **dict.fromkeys(
-        ("last_scheduled_time", "next_cleanup", "reclaim", "shutdown_started_at", "skip_until"),
+        ("last_scheduled_time", "next_cleanup", "reclaim", "shutdown_started_at"),
         "a ScheduledMachine stores timestamps that must survive a restart",
     ),
     **dict.fromkeys(

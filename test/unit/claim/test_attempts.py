@@ -1,6 +1,6 @@
 import pytest
 
-from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, Call, LastClaim, Reason
+from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, LastClaim, Reason
 from homelab_autoscaler.claim.attempts import (
     exhausted_until,
     is_exhausted,
@@ -31,19 +31,16 @@ def last_claim_summary(make, attempt, last_failure_at=None, **fields):
 )
 def test_attempt_increments_until_streak_ends_or_cooldown_passes(make, attempt, last_failure_at, expected):
     """The cooldown of 1800 s resets the count only after the third attempt."""
-    assert (
-        next_attempt(last_claim_summary(make, attempt, last_failure_at), Call.INCREASE_SIZE, make.now, SETTINGS)
-        == expected
-    )
+    assert next_attempt(last_claim_summary(make, attempt, last_failure_at), make.now, SETTINGS) == expected
 
 
 def test_first_claim_of_slot_is_attempt_one(make):
-    assert next_attempt(None, Call.INCREASE_SIZE, make.now, SETTINGS) == 1
+    assert next_attempt(None, make.now, SETTINGS) == 1
 
 
 def test_manual_claim_resets_attempts_only_when_exhausted(make):
-    assert next_attempt(last_claim_summary(make, 3, -1), Call.MANUAL, make.now, SETTINGS) == 1
-    assert next_attempt(last_claim_summary(make, 2, -1), Call.MANUAL, make.now, SETTINGS) == 3
+    assert next_attempt(last_claim_summary(make, 3, -1), make.now, SETTINGS, resets=True) == 1
+    assert next_attempt(last_claim_summary(make, 2, -1), make.now, SETTINGS, resets=True) == 3
 
 
 def test_slot_is_exhausted_from_third_failure_until_cooldown_ends(make):
@@ -55,8 +52,8 @@ def test_slot_is_exhausted_from_third_failure_until_cooldown_ends(make):
 def test_zero_cooldown_keeps_slot_exhausted_until_manual_claim(make):
     forever = Settings(exhausted_after=0)
     assert is_exhausted(last_claim_summary(make, 3, -10_000_000), make.now, forever)
-    assert next_attempt(last_claim_summary(make, 3, -10_000_000), Call.INCREASE_SIZE, make.now, forever) == 4
-    assert next_attempt(last_claim_summary(make, 3, -10_000_000), Call.MANUAL, make.now, forever) == 1
+    assert next_attempt(last_claim_summary(make, 3, -10_000_000), make.now, forever) == 4
+    assert next_attempt(last_claim_summary(make, 3, -10_000_000), make.now, forever, resets=True) == 1
 
 
 @pytest.mark.parametrize("reason", [reason for reason in Reason if reason in STARTUP_FAILURE_REASONS])
@@ -113,14 +110,14 @@ def test_reaching_ready_resets_streak_regardless_of_final_phase(make, phase, rea
     summary = summarize_claim(claim, last_claim_summary(make, 2, -900))
     assert summary.last_failure_at is None
     assert summary.reached_ready is True
-    assert next_attempt(summary, Call.INCREASE_SIZE, make.now, SETTINGS) == 1
+    assert next_attempt(summary, make.now, SETTINGS) == 1
 
 
 def test_streak_with_future_timestamp_is_ignored(make):
     """The time came from a clock that was briefly years ahead. It must not block the slot for years."""
     at_limit = last_claim_summary(make, 3, 86400 * 3650)
     assert not is_exhausted(at_limit, make.now, SETTINGS)
-    assert next_attempt(at_limit, Call.INCREASE_SIZE, make.now, SETTINGS) == 1
+    assert next_attempt(at_limit, make.now, SETTINGS) == 1
     assert is_exhausted(at_limit, make.now, SETTINGS.model_copy(update={"exhausted_after": 0.0})), (
         "only a manual claim ends exhaustion"
     )
@@ -128,7 +125,7 @@ def test_streak_with_future_timestamp_is_ignored(make):
 
 def test_slot_beyond_the_attempt_limit_is_exhausted_for_30_minutes(make):
     assert is_exhausted(last_claim_summary(make, 4, 0), make.now, SETTINGS)
-    assert next_attempt(last_claim_summary(make, 4, 0), Call.MANUAL, make.now, SETTINGS) == 1
+    assert next_attempt(last_claim_summary(make, 4, 0), make.now, SETTINGS, resets=True) == 1
     assert exhausted_until(last_claim_summary(make, 4, 0), SETTINGS) == make.at(1800)
     assert exhausted_until(last_claim_summary(make, 4, 0), Settings(exhausted_after=0)) is None
     assert exhausted_until(last_claim_summary(make, 4), SETTINGS) is exhausted_until(None, SETTINGS) is None

@@ -1,30 +1,23 @@
-"""Boot deadlines and expiry of claims."""
+"""Boot deadlines of claims."""
 
 import pytest
 
-from homelab_autoscaler.claim.deadlines import (
-    awaits_startup_retry,
-    boot_window,
-    is_expired,
-    is_past_deadline,
-    stuck_timeout,
-)
+from homelab_autoscaler.claim.deadlines import awaits_startup_retry, boot_window, is_past_deadline, stuck_timeout
 
 
 @pytest.mark.parametrize(
-    ("state", "can_be_overdue", "can_expire"),
+    ("state", "can_be_overdue"),
     [
-        ({"phase": "pending"}, True, True),
-        ({"phase": "booting"}, True, True),
-        ({"phase": "ready"}, False, True),
-        ({"phase": "booting", "deleting": True}, False, False),
-        ({"phase": "failed"}, False, False),
+        ({"phase": "pending"}, True),
+        ({"phase": "booting"}, True),
+        ({"phase": "ready"}, False),
+        ({"phase": "booting", "deleting": True}, False),
+        ({"phase": "failed"}, False),
     ],
 )
-def test_deadline_and_expiry_apply_from_their_exact_time(make, state, can_be_overdue, can_expire):
-    claim = make.claim(call="Manual", spec={"deadlineAt": make.at(0), "expiresAt": make.at(60)}, **state)
+def test_deadline_applies_from_its_exact_time(make, state, can_be_overdue):
+    claim = make.claim(call="Manual", spec={"deadlineAt": make.at(0)}, **state)
     assert [is_past_deadline(claim, make.at(at)) for at in (-1, 0, 1)] == [False, can_be_overdue, can_be_overdue]
-    assert [is_expired(claim, make.at(at)) for at in (59, 60, 61)] == [False, can_expire, can_expire]
 
 
 def test_long_startup_timeout_extends_the_boot_window_and_the_stuck_threshold(make, settings):

@@ -537,10 +537,3 @@ def test_a_monitor_is_needed_while_a_job_runs_or_a_claim_waits_for_its_node(make
     claims = [make.claim(**claim)] if claim else []
     jobs = [] if job is None else [make.job(**job)]
     assert needs_monitor(make.snapshot(*claims, node=make.node() if node_ready else None, jobs=jobs)) is expected
-
-
-@pytest.mark.parametrize(("at", "message"), [(9, ""), (10, "the claim has expired")])
-def test_a_startup_job_is_not_unsuspended_after_its_claim_expired(make, at, message):
-    job = make.job("startup", suspended=True)
-    claim = make.claim(phase="booting", committed=True, attempt=1, spec={"expiresAt": make.at(10)})
-    assert rejection_reason(make.snapshot(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job) == message

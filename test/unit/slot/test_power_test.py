@@ -2,19 +2,11 @@
 
 import pytest
 
-from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.slot.power_test import PowerTest
 
 
 def read_annotation(make, text):
     return PowerTest.read(make.slot(metadata={"annotations": {PowerTest.annotation: text}}))
-
-
-@pytest.mark.parametrize(("call", "stored"), [(Call.MANUAL, '"previousClaimSource":"Manual",'), (None, "")])
-def test_annotation_stores_previous_machine_state(make, call, stored):
-    text = f'{{{stored}"startedBy":"admin","until":"2026-03-04T09:38:15Z"}}'
-    assert PowerTest(make.now, call, "admin").serialize() == text
-    assert read_annotation(make, text) == PowerTest(make.now, call, "admin")
 
 
 @pytest.mark.parametrize("text", ["?", "[]", "{}", '{"until": "soon", "startedBy": "admin"}'])
@@ -24,4 +16,4 @@ def test_invalid_annotation_is_ignored(make, text):
 
 @pytest.mark.parametrize(("left", "active"), [(-1, False), (0, False), (1, True), (3660, True), (3661, False)])
 def test_power_cycle_test_is_active_if_it_ends_within_61_minutes(make, left, active):
-    assert PowerTest(make.at(left), None, "admin").is_active(make.now) is active
+    assert PowerTest(make.at(left)).is_active(make.now) is active

@@ -21,19 +21,16 @@ EXAMPLES = {
     "local-storage": {"reason": "PinnedVolume", "detail": "d"},
     "machine-identity": {"systemUuid": "ab", "machineId": "cd"},
     "maintenance-record": {"offSince": TIME, "wasOn": True, "failures": 1, "lastFailureReason": "StuckTransition"},
-    "manual-request": {"claimUid": "c"},
     "moved-pods": {"recordedAt": TIME, "ownerUids": ["o"], "stuck": True},
     "paused-timers": {"until": None, "remainingStartupTime": "5m0s", "nodeWait": {"since": TIME, "rebootUntil": TIME}},
     "pending-shutdown": {"claimUid": "c", "pendingSince": TIME, "completedAt": TIME, "carriedOver": True},
     "power-devices": {"digests": ["d"]},
     "power-on-record": {"state": "ShutDown", "since": TIME, "previousBootId": "n/b", "immediateRestarts": 1},
-    "power-test": {"until": TIME, "previousClaimSource": "Manual", "startedBy": "ada"},
+    "power-test": {"until": TIME, "wasRunning": True, "startedBy": "ada"},
     "probe-record": {"request": "1", "startedAt": TIME, "outcome": "Passed", "powerState": "off", "watts": 0.0},
     "remembered-node": {"name": "n", "labels": {"a": "b"}, "taints": [{"key": "a", "effect": "NoSchedule"}]},
     "shared-devices": {"devices": [{"digest": "d", "otherSlotUid": "s"}]},
-    "shed-claim": {"claimUid": "c", "call": "Manual", "expiresAt": None, "outsideWindow": True},
     "shutdown-record": {"recentShutdownTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
-    "standing-request": {"claimUid": "c", "untested": True},
     "wake-backoff": {"outcomes": {"apps/1f": "Unused"}, "backoffs": {"apps/*": {"failures": 1, "until": TIME}}},
 }
 RECORDS = {key.partition("/")[2]: record_type for key, record_type in record_types().items()}
@@ -79,7 +76,6 @@ def test_invalid_field_reads_as_its_default_unless_it_is_required_or_the_record_
         ("shutdown-record", "attempts", True),
         ("shutdown-record", "jobName", "../other"),
         ("shutdown-record", "lastError", "x" * 1025),
-        ("shed-claim", "claimUid", ""),
         ("wake-backoff", "outcomes", {"apps/1f\n": "Ran"}),
     ],
     ids=lambda value: str(value)[:16],
@@ -114,7 +110,7 @@ def test_every_record_class_is_found():
 
 @every_record
 def test_class_is_named_after_its_annotation(record_type):
-    assert record_type.__name__ == record_type.annotation.partition("/")[2].title().replace("-", "")
+    assert record_type.__name__.endswith(record_type.annotation.partition("/")[2].title().replace("-", ""))
 
 
 def test_invalid_shared_device_does_not_discard_the_other_entries():

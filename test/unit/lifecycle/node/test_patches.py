@@ -73,20 +73,13 @@ def test_ready_patch_applies_pool_settings_and_removes_autoscaler_taint(make):
 
 
 @pytest.mark.parametrize(
-    ("call", "scheduled", "disabled"),
-    [
-        ("Manual", False, True),
-        ("Schedule", False, True),
-        ("IncreaseSize", False, False),
-        ("Adopt", False, False),
-        ("IncreaseSize", True, True),
-    ],
+    ("call", "disabled"), [("Manual", True), ("Schedule", True), ("IncreaseSize", False), ("Adopt", False)]
 )
-def test_scale_down_is_disabled_for_manual_and_scheduled_machines(make, call, scheduled, disabled):
+def test_scale_down_is_disabled_for_manual_and_scheduled_machines(make, call, disabled):
     claim = make.claim(call=call)
     for existing in ({}, {DISABLED: "true", SET_BY_OPERATOR: "true"}):
         node = make.node(labels=READY_LABELS, annotations=existing)
-        patch = ready_patch(node, make.slot(), make.group(), claim, scheduled=scheduled)
+        patch = ready_patch(node, make.slot(), make.group(), claim)
         merged = {**existing, **patch.get("metadata", {}).get("annotations", {})}
         assert {key for key, value in merged.items() if value} == ({DISABLED, SET_BY_OPERATOR} if disabled else set())
 
