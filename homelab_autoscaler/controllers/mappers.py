@@ -7,13 +7,12 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from homelab_api import names
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.claim.attempts import needs_summary
-from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT, node_name_of_slot
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.runtime.controller.predicate import any_of, changed
 from homelab_autoscaler.slot.depends_on import INDEX_HOST
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
-from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.job_identity import job_slot_name, slot_of_probe
 from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:

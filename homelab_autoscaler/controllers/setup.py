@@ -30,7 +30,7 @@ from homelab_autoscaler.lifecycle.node.identity import (
 )
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.condition import INDEX_DEVICE, devices_of_job
-from homelab_autoscaler.lifecycle.power_status.probes import INDEX_PROBE_SLOT, slot_of_probe
+from homelab_autoscaler.lifecycle.power_status.probes import INDEX_PROBE_SLOT
 from homelab_autoscaler.lifecycle.snapshot_readers import (
     INDEX_GROUP,
     INDEX_MACHINE_NODE,
@@ -50,6 +50,7 @@ from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.depends_on import INDEX_HOST, hosts_of_slot
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_index_keys
+from homelab_autoscaler.slot.job_identity import slot_of_probe
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Cache, Manager

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from homelab_api.core import Job
 
@@ -85,3 +85,12 @@ def is_requested_by(job: Job, uid: str) -> bool:
     """Return whether the claim or slot with this UID requested the Job."""
     job_id = identify_job(job)
     return job_id is not None and bool(uid) and job_id.requester_uid == uid
+
+
+def slot_of_probe(job: Job, job_type: str = names.JOB_TYPE_PROBE) -> Iterable[str]:
+    """Return `<namespace>/<name>` of the slot that owns a Job of this type. Other Jobs have none."""
+    owner = job.metadata.controller_owner()
+    is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == job_type
+    if is_probe and owner is not None and owner.kind == "Node":
+        return (f"{job.namespace}/{owner.name}",)
+    return ()

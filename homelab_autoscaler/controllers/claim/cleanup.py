@@ -97,6 +97,11 @@ def complete_before_heartbeat_expires(deps: ControllerDependencies, slot: Node) 
         _complete(deps, claim, end_reason(claim))
 
 
+def complete_before_boot(deps: ControllerDependencies, claim: NodeClaim, reason: Reason) -> None:
+    """Complete a claim whose startup has not begun."""
+    deps.claim_status.transition(claim, ClaimPhase.COMPLETED, reason, "the claim ended before its boot started")
+
+
 def _complete(
     deps: ControllerDependencies, claim: NodeClaim, reason: Reason, warning: str = "", *, power_unknown: bool = False
 ) -> None:

@@ -13,7 +13,7 @@ import structlog
 from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.controllers.claim.cleanup import complete_before_heartbeat_expires
+from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot, complete_before_heartbeat_expires
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.next_claim import claim_due_at, describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch, scale_down_patch, should_disable_scale_down
@@ -112,7 +112,7 @@ def release_if_unwanted(deps: ControllerDependencies, namespace: str, name: str)
     if (reason := _find_end_reason(deps, deps.request_input(snapshot, uncached=True))) is None:
         return False
     if not claim.committed and claim.phase is ClaimPhase.PENDING:
-        deps.claim_status.transition(claim, ClaimPhase.COMPLETED, reason, "the claim ended before its boot started")
+        complete_before_boot(deps, claim, reason)
     else:
         is_scheduled = reason in {Reason.SCHEDULE_ENDED, Reason.KILL_SWITCH}
         timeout = deps.operator.schedules.drain_timeout(snapshot.schedules) if is_scheduled else None
@@ -130,7 +130,7 @@ def _find_end_reason(deps: ControllerDependencies, inputs: RequestInput) -> Reas
         return None if is_kept else veto.reason
     last = claim.status.requests[0] if claim.status.requests else None
     source = SOURCES.get(last.source, MANUAL) if last else source_of(claim)
-    until = last.until if last else claim.spec.expires_at
+    until = claim.spec.expires_at or (last and last.until)
     return Reason.EXPIRED if source is MANUAL and until and until <= snapshot.now else source.end_reason
 
 

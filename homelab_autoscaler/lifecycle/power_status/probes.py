@@ -44,8 +44,6 @@ from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -75,15 +73,6 @@ _MISMATCH_THRESHOLD: Final = 2
 _MAX_TRIGGER_LENGTH: Final = 256
 _RECENT_CHANGE_FACTOR: Final = 3
 """A power change that is older than this multiple of `Settings.probe_after` is no longer probed."""
-
-
-def slot_of_probe(job: Job, job_type: str = names.JOB_TYPE_PROBE) -> Iterable[str]:
-    """Return a probe Job's `INDEX_PROBE_SLOT` key. Other Jobs have none."""
-    owner = job.metadata.controller_owner()
-    is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == job_type
-    if is_probe and owner is not None and owner.kind == "Node":
-        return (f"{job.namespace}/{owner.name}",)
-    return ()
 
 
 def probe_type_prefix(trigger: str) -> str:

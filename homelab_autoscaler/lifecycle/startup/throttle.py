@@ -13,10 +13,9 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.deadlines import stuck_timeout
-from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
 from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.slot.job_identity import job_slot_name, job_type
+from homelab_autoscaler.slot.job_identity import job_slot_name, job_type, slot_of_probe
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:

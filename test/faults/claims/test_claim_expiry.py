@@ -50,7 +50,7 @@ def test_expiry_before_boot_sends_no_power_command(cluster):
     cluster.run(LIFETIME_SECONDS + 5)
     cluster.start()
     cluster.until("ended", lambda: cluster.phase(claim) == "completed", within=5)
-    assert "before the boot started" in cluster.refetch(claim).status.message
+    assert "before its boot started" in cluster.refetch(claim).status.message
     assert_completes(cluster, [])
 
 

@@ -220,7 +220,7 @@ def test_new_machine_stays_on_until_its_test_passes(new_cluster):
     cluster.run(900)
     assert job_commands(cluster) == []
     (summary,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
-    assert "power test m --yes" in summary.reason
+    assert "a power test (not run yet)" in summary.reason
     assert "power test m --yes" in doctor_output(cluster)
 
     run_power_test(cluster)

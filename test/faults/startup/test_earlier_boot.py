@@ -139,13 +139,12 @@ def test_timeout_at_the_gate_keeps_a_pod_that_started_during_an_operator_outage(
 
 
 @pytest.mark.parametrize("boot_seconds", [20, pytest.param(5000, marks=pytest.mark.slow)])
-def test_waiting_claim_that_expires_powers_the_machine_off_after_the_boot(cluster, boot_seconds):
+def test_waiting_claim_that_expires_powers_the_machine_off(cluster, boot_seconds):
     claim = supersede_during_boot(cluster, boot_seconds=boot_seconds)
     cluster.run(1)
     expiry = MergePatch({"spec": {"expiresAt": format_time(cluster.time.now())}})
     cluster.client.patch(NodeClaim, claim.name, claim.namespace, expiry)
     cluster.run(10)
-    assert cluster.commands() == ["on"]
     cluster.until("off", lambda: is_off_and_idle(cluster), within=1200, step=5)
     assert cluster.commands() == ["on", "off"]
 

@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 def create_claim(
     client: Client, factory: ClaimFactory, slot: Node, call: str, *, expires_at: datetime | None = None, **request: Any
 ) -> NodeClaim:
-    """Create a claim with the name and the deadline that the operator would choose. A Manual claim is a user's."""
+    """Create a claim with the name and the deadline that the operator would choose. A user applies Manual and Adopt."""
     parameters = NewClaim(SOURCES[call], **request)
-    if call != Call.MANUAL:
+    if call not in {Call.MANUAL, Call.ADOPT}:
         return factory.create(slot, parameters, read_at=None)
     claim = factory.build(slot, parameters)
     del claim.metadata.annotations[names.ANNOTATION_CREATE_ID]
