@@ -187,8 +187,8 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     """Remove a finished claim's finalizer once the claim is no longer responsible for the machine.
 
     Returns:
-        When to check again, or None once the finalizer is removed. `_pass_pending_shutdown` and `_finalize_after_reclaim` return
-        the same.
+        When to check again, or None once the finalizer is removed. `_pass_pending_shutdown` and
+        `_finalize_after_reclaim` return the same.
     """
     requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if _has_unfinished_job(snapshot, claim):

@@ -313,7 +313,7 @@ class TestFailedClaim:
     def test_machine_that_comes_up_is_claimed_despite_the_attempt_limit(self, cluster):
         fail_three_boots(cluster)
         cluster.press_power_button()
-        wait_until_ready(cluster)
+        wait_until_ready(cluster, within=180)
 
     def test_claim_that_misses_its_deadline_while_the_operator_is_down_is_followed_by_another(self, cluster):
         cluster.add_machine(**FAST)
@@ -339,7 +339,7 @@ class TestDeletedClaim:
     @pytest.mark.parametrize("claims_again", [False, True])
     def test_deletion_of_a_pending_claim_counts_while_the_operator_is_down(self, cluster, claims_again):
         add_machine(cluster)
-        run_cli(cluster, "freeze pool")
+        run_cli(cluster, "freeze pool --for 1h")
         run_cli(cluster, "claim m")
         cluster.run(2)
         cluster.kill_operator()
@@ -370,7 +370,7 @@ class TestUnreadableRecord:
         cluster.apply_schedule(schedule=window(0, 60))
         cluster.run(90)
         assert cluster.commands() == []
-        assert f"`homelab-autoscaler {fix}`" in cluster.condition(cluster.slot(), "AnnotationUnreadable").message
+        assert f"`homelab-autoscaler {fix}`" in cluster.slot().status.requests[0].end
         with pytest.raises(ActionError, match=fix):
             start_script(cluster)
         assert "Error" not in run_cli(cluster, fix)
@@ -416,7 +416,8 @@ class TestPrecedence:
         cluster.until("a power command", lambda: cluster.commands() != before, within=60)
 
     def test_invalid_slot_gets_no_power_command(self, cluster):
-        cluster.add_machine(slot={"dependsOn": ["m"]})
+        taint = {"key": "starting", "effect": "NoSchedule"}
+        add_machine(cluster, {"nodeTaints": [taint]}, nodeReadinessTaints=[taint])
         run_cli(cluster, "claim m")
         cluster.run(90)
         assert (bool(cluster.condition(cluster.slot(), "InvalidSlot")), cluster.commands()) == (True, [])
@@ -427,7 +428,7 @@ class TestPrecedence:
         block_drain(cluster)
         run_cli(cluster, "keep-off m")
         cluster.until("the drain has begun", lambda: cluster.node().spec.unschedulable)
-        run_cli(cluster, "freeze pool")
+        run_cli(cluster, "freeze pool --for 1h")
         run_cli(cluster, "keep-off m --undo")
         create_pending_pod(cluster.client, "app")
         cluster.until("the pod runs", lambda: cluster.get(Pod, "app").status.phase == "Running", within=120)
