@@ -33,7 +33,7 @@ def find_next_request(inputs: RequestInput) -> MachineRequest | None:
     return None if snapshot.take_back.awaits_delayed_stop(snapshot.node, snapshot.now, inputs.settings) else request
 
 
-def claim_due_at(inputs: RequestInput) -> datetime | None:
+def claim_due_at(inputs: RequestInput) -> datetime | None:  # noqa: PLR0911 - one return for each case
     """Return when the claim for `find_next_request` may be created, or None if an event has to come first."""
     snapshot, claim, now = inputs.snapshot, inputs.snapshot.owning_claim, inputs.snapshot.now
     slot, state, is_released = snapshot.slot, snapshot.decision_input(), claim is not None and claim.active

@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.lifecycle.requests import MachineRequest
 
 
 @dataclass(frozen=True)
@@ -48,7 +47,7 @@ class SlotSnapshot(SlotObjects):
     """Reads another slot of the namespace by name, from the same source as this snapshot."""
 
     @cached_property
-    def found_requests(self) -> dict[object, list[MachineRequest]]:
+    def found_requests(self) -> dict[object, list[Any]]:
         """The cache of `RequestInput.requests`."""
         return {}
 
