@@ -5,7 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from harness.scenarios.lifecycle import Scenario, boot, boot_and_shut_down, suspend, wait_until_asleep
+from harness.scenarios.lifecycle import Scenario, boot, boot_and_shut_down, shutdown, suspend, wait_until_asleep
+from harness.scenarios.requests import claimed_machine_goes_down
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -24,10 +25,9 @@ def wake_and_sleep(pool: PoolClient, machine: str) -> None:
 
 
 def unexpected_sleep(pool: VirtualPool, machine: str) -> None:
-    """A ready machine goes to sleep unexpectedly, for example because its lid is closed."""
-    del machine
-    pool.send_manual_command("off")
-    pool.until("the claim has ended", lambda: not any(claim.active for claim in pool.claims()))
+    """A claimed machine goes to sleep unexpectedly. It is woken, and sleeps again after its claim."""
+    claimed_machine_goes_down(pool, machine)
+    shutdown(pool, machine)
 
 
 def manual_wake(pool: VirtualPool, machine: str) -> None:

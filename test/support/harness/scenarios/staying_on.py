@@ -44,7 +44,7 @@ def _adopt(pool: VirtualPool, machine: str) -> None:
 def _await_power_test(pool: VirtualPool, machine: str) -> None:
     annotations = StoredRequests(untested=True).to_annotation()
     pool.client.patch(Node, machine, pool.namespace, MergePatch({"metadata": {"annotations": annotations}}))
-    wait_until_ready(pool, machine)
+    _adopt(pool, machine)
 
 
 STAYING_ON_SCENARIOS: Final = (
