@@ -15,7 +15,7 @@ from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import StoredRequests
 from kube_sandbox.cluster.timings import Timings
 
 pytestmark = [pytest.mark.argocd, pytest.mark.timeout(900)]
@@ -129,7 +129,7 @@ def test_pool_stays_synced_through_a_power_cycle_a_keep_off_and_a_reclaim(argo, 
         run_and_sync(argo, name, "unclaim --wait", power="off")
         run_and_sync(argo, name, "claim --wait", power="up")
         run_and_sync(argo, name, "keep-off --wait", power="off")
-        assert KeepOff.read(world.pool().slot(name))
+        assert StoredRequests.read(world.pool().slot(name)).off
         run_and_sync(argo, name, "keep-off --undo", power="off")
         run_and_sync(argo, name, "claim --wait", power="up")
         run_and_sync(argo, name, "reclaim --yes --wait", power="up")

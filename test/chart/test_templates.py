@@ -387,7 +387,7 @@ def test_reverse_proxies_are_told_to_use_tls_and_which_ca_to_trust():
 @pytest.mark.parametrize(
     ("disabled", "switches", "writable"),
     [
-        (["reclaim"], ["keep-on", "keep-off", "freeze"], {"nodeclaims", "nodes", "groups"}),
+        (["reclaim"], ["keep-on", "keep-off", "freeze"], {"nodes", "groups"}),
         (["keepOn", "keepOff", "freeze"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
         (["keepOn", "keepOff", "reclaim", "freeze"], [], set()),
     ],

@@ -1,11 +1,11 @@
-"""A user who can only write NodeClaims."""
+"""A user who may claim machines and writes NodeClaims. `test_slot_requests.py` covers the slot."""
 
 import pytest
 from installed.claims import claim_body, create_claim
 from upstream import homelab
 
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
@@ -15,9 +15,10 @@ pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
 CLAIMS = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}/nodeclaims"
 NEEDS_FORCE = {
-    "force-drain": {"metadata": {"annotations": {names.ANNOTATION_FORCE_DRAIN: "true"}}},
-    "end-reason": {"metadata": {"annotations": {names.ANNOTATION_END_REASON: "KillSwitch"}}},
-    "outside-window": {"metadata": {"annotations": {ANNOTATION_OUTSIDE_WINDOW: "true"}}},
+    "end-reason": {"metadata": {"annotations": {names.ANNOTATION_END_REASON: "DeletedByHand"}}},
+    "create-id": {"metadata": {"annotations": {names.ANNOTATION_CREATE_ID: "id"}}},
+    "replaces": {"metadata": {"annotations": {names.ANNOTATION_REPLACES: "uid"}}},
+    "autoscaler-request": {"metadata": {"annotations": {names.ANNOTATION_AUTOSCALER_REQUEST: "true"}}},
     "abandon": {"metadata": {"annotations": {names.ANNOTATION_ABANDON: "uid"}}},
     "paused-timers": {"metadata": {"annotations": {PausedTimers.annotation: "{}"}}},
     "scheduled-machine-uid": {"metadata": {"annotations": {ANNOTATION_MACHINE_UID: "uid"}}},
@@ -63,7 +64,6 @@ def test_overrides_need_the_force_verb(writer, admin, stored, word):
     with pytest.raises(ForbiddenError, match=word):
         writer.client.patch(NodeClaim, stored, POOLS_NAMESPACE, MergePatch(undo))
     writer.api.patch(f"{CLAIMS}/{stored}", {"metadata": {"annotations": {"example.com/note": "mine"}}})
-    writer.api.patch(f"{CLAIMS}/{stored}", {"metadata": {"annotations": {names.ANNOTATION_POOL_CLAIM: "any"}}})
 
 
 @pytest.mark.usefixtures("webhook_down")
@@ -111,10 +111,10 @@ def test_writer_powers_only_the_named_machine_and_waits_for_the_drain(cluster, p
     cluster.forbid_evictions(tenant)
     assert "released" in cluster.command(writer, "unclaim", slot)
     pool.until("the drain is blocked", lambda: "PodDisruptionBudget" in str(pool.slot(slot).status.conditions))
-    assert 'Grant the RBAC verb "force"' in cluster.command(writer, "unclaim", slot, "--force")
+    assert "Grant the RBAC verb" in cluster.command(writer, "unclaim", slot, "--force")
     assert cluster.commands(slot) == ["on"]
 
     cluster.plane.client.delete(pod, {"gracePeriodSeconds": 0})
     pool.until("the machine is off", lambda: cluster.commands(slot) == ["on", "off"])
-    assert "created" in cluster.command(writer, "claim", other, "--for=1h")
+    assert "is claimed until" in cluster.command(writer, "claim", other, "--for=1h")
     assert "released" in cluster.command(writer, "unclaim", other)

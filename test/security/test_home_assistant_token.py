@@ -1,10 +1,8 @@
 """The Home Assistant bridge with exactly its roles and its admission policy, and an attacker who has its token."""
 
-import json
-
 import pytest
 from home_assistant_bridge import ALL_SWITCHES, BridgeProcess, DocumentedBroker, Observer
-from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
+from installed.cluster import OPERATOR_NAMESPACE, ROOT
 from yaml import CSafeLoader, load_all
 
 from homelab_api import names
@@ -13,12 +11,12 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(600)]
 
 USER = f"system:serviceaccount:{OPERATOR_NAMESPACE}:{HOME_ASSISTANT_ACCOUNT}"
-POLICY_DENIAL = f"the ServiceAccount {HOME_ASSISTANT_ACCOUNT} can"
+POLICY_DENIAL = "ValidatingAdmissionPolicy"
 ALWAYS = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"], "timezone": "UTC"}
 
 
@@ -39,7 +37,7 @@ def create_schedule(pool, slot):
 @pytest.mark.usefixtures("token", "operator")
 def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_path):
     pool.client.create_json(Group, {"metadata": {"name": "bridged"}, "spec": {}}, pool.namespace)
-    server, desk, shed = (cluster.add_machine(pool, f"bridged-{name}") for name in ("server", "desk", "shed"))
+    server, desk = (cluster.add_machine(pool, f"bridged-{name}") for name in ("server", "desk"))
     create_schedule(pool, desk)
     flags = (f"--namespace={pool.namespace}", *ALL_SWITCHES)
 
@@ -62,7 +60,7 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
         home.send(server, "keep-off", "OFF", "is no longer kept off")
 
         home.until_state(desk, status="Ready", keep_on="OFF")
-        home.send(desk, "keep-on", "OFF", "is requested by a schedule")
+        home.send(desk, "keep-on", "OFF", "requested by")
         home.send(desk, "reclaim", "ON", "reclaimed")
         pool.until("the schedule is disabled", lambda: not is_enabled())
         home.send(desk, "reclaim", "OFF", "returned")
@@ -70,16 +68,6 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
 
         home.send("Pool bridged", "freeze", "ON", "frozen until")
         home.send("Pool bridged", "freeze", "OFF", "unfrozen")
-
-        cluster.stop_operator()  # Without a power cut, the operator would restore the claim at once.
-        record = {ShedClaim.annotation: json.dumps({"claimUid": "shed", "call": "Manual", "expiresAt": None})}
-        patch = MergePatch({"metadata": {"annotations": record}})
-        cluster.client_for(MANAGER_USER).patch(Node, shed, pool.namespace, patch)
-        home.until_state(shed, keep_on="ON")
-        home.send(shed, "keep-on", "OFF", "will not be restored")
-        cluster.start_operator()
-        home.until_state(shed, keep_on="OFF")
-        assert (ShedClaim.read(pool.slot(shed)), cluster.commands(shed)) == (None, [])
         assert "list or watch failed" not in bridge.log()
     pool.client.delete(ScheduledMachine, desk, pool.namespace)
 
@@ -91,19 +79,19 @@ def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
     foreign = pool.create_claim(slot, Call.INCREASE_SIZE)
     create_schedule(pool, "bridge-schedule")
 
-    def claim(call="Manual", namespace=namespace, **metadata):
-        spec = {"slotRef": {"name": "bridge-other"}, "request": {"call": call, "group": "pool"}}
-        return token.create_json(NodeClaim, {"metadata": {"name": "bridge", **metadata}, "spec": spec}, namespace)
+    def claim():
+        spec = {"slotRef": {"name": "bridge-other"}, "request": {"call": "Manual", "group": "pool"}}
+        token.create_json(NodeClaim, {"metadata": {"name": "bridge"}, "spec": spec}, namespace)
+
+    def store(requests):
+        patch(Node, slot, metadata={"annotations": {StoredRequests.annotation: requests}})
 
     def patch(kind, name, **body):
         token.patch(kind, name, namespace, MergePatch(body))
 
-    released = {"annotations": {names.ANNOTATION_END_REASON: "DeletedByHand"}}
     denied_by_policy = [
-        lambda: token.delete(NodeClaim, foreign.name, namespace),
-        lambda: patch(NodeClaim, foreign.name, metadata=released),
-        lambda: claim("IncreaseSize"),
-        lambda: claim(finalizers=["example.com/forever"]),
+        lambda: store('{"adopted":true}'),
+        lambda: store('{"off":{"forcedAt":"2099-01-01T00:00:00Z"}}'),
         lambda: patch(Node, slot, spec={"nodeLabels": {"a": "b"}}),
         lambda: patch(Node, slot, metadata={"annotations": {names.ANNOTATION_ABANDON: "uid"}}),
         lambda: patch(Node, slot, metadata={"labels": {"a": "b"}}),
@@ -116,7 +104,9 @@ def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
         with pytest.raises(ForbiddenError, match=POLICY_DENIAL):
             attack()
     denied_by_rbac = [
-        lambda: claim(namespace="default"),
+        claim,
+        lambda: token.delete(NodeClaim, foreign.name, namespace),
+        lambda: patch(NodeClaim, foreign.name, spec={"expiresAt": "2099-01-01T00:00:00Z"}),
         lambda: token.list(NodeReclaim, "default"),
         lambda: token.get(Secret, "bmc", namespace),
         lambda: token.list(Secret, OPERATOR_NAMESPACE),
@@ -127,10 +117,6 @@ def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
     for attack in denied_by_rbac:
         with pytest.raises(ForbiddenError, match=f'User "{USER}" cannot'):
             attack()
-    own = claim()
-    with pytest.raises(ForbiddenError):
-        patch(NodeClaim, own.name, metadata={"annotations": {names.ANNOTATION_FORCE_DRAIN: "true"}})
-    token.delete(NodeClaim, own.name, namespace)
     pool.delete_claim(foreign)
     pool.delete_slot(slot)
     pool.client.delete(ScheduledMachine, "bridge-schedule", namespace)

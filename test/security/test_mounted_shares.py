@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim, Pod
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.keep_offs import keep_off
+from homelab_autoscaler.actions.claims import keep_off
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.security, pytest.mark.exhaustive, pytest.mark.timeout(300)]

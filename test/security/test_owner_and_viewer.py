@@ -87,10 +87,11 @@ WRITES_OF_ROLE = {
     "edit": {},
     "admin": {},
     "homelab-autoscaler-viewer": {},
-    "homelab-autoscaler-operator": {"nodeclaims": {"create", "patch", "delete"}},
+    "homelab-autoscaler-operator": {"nodeclaims": {"create", "patch", "delete"}, "nodes": {"patch"}},
     "homelab-autoscaler-owner": {"nodereclaims": {"create", "delete", "reclaim"}},
     "homelab-autoscaler-admin": {
-        **dict.fromkeys(("groups", "nodes", *PROVIDERS), MANAGE),
+        **dict.fromkeys(("groups", *PROVIDERS), MANAGE),
+        "nodes": MANAGE | {"keep-off"},
         **dict.fromkeys(("nodeclaims", "scheduledmachines"), MANAGE | {"force"}),
         **dict.fromkeys(("nodes/status", "nodeclaims/status"), frozenset({"patch"})),
     },

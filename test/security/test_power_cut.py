@@ -11,7 +11,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
-from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(900)]
 
@@ -49,7 +49,7 @@ def assert_cannot_be_forged(pool, slot, annotation):
 
 
 @pytest.mark.parametrize("kills", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
-def test_power_cut_restores_a_claim_unless_a_claim_writer_discards_it(cluster, pool, kills):
+def test_users_request_outlasts_a_power_cut_unless_a_claimer_ends_it(cluster, pool, kills):
     group = f"ups-{kills}".lower()
     user = cluster.actor(f"{group}-user", "homelab-autoscaler-operator")
     kept, discarded = slots = add_pool(cluster, pool, group, 2)
@@ -83,18 +83,16 @@ def test_power_cut_restores_a_claim_unless_a_claim_writer_discards_it(cluster, p
         pool.until("the machines are off", lambda: not active_claims(pool, *slots))
 
         assert "is in a power cut" in cluster.command(user, "claim", kept)
-        assert_cannot_be_forged(pool, kept, ShedClaim.annotation)
-        assert "will not be restored" in cluster.command(user, "unclaim", discarded)
-        pool.until("the record is removed", lambda: ShedClaim.read(pool.slot(discarded)) is None)
+        assert "is released" in cluster.command(user, "unclaim", discarded)
+        assert StoredRequests.read(pool.slot(discarded)).on is None
 
         step(upsd.start_server, "Shedding")
         step(lambda: upsd.set("OL CHRG", 20), "Recovering")
         assert cluster.commands(kept) == ["on", "off"]
         step(lambda: upsd.set("OL CHRG", 60), "Mains")
-        restored = wait_until_ready(pool, kept).spec
+        (request,) = wait_until_ready(pool, kept).status.requests
         configure(pool, group, ups=None)
-    assert (restored.request.call, restored.requested_by) == (Call.MANUAL, "ada")
-    assert format_time(restored.expires_at) == EXPIRY
+    assert (request.source, request.name, format_time(request.until)) == (Call.MANUAL, "ada", EXPIRY)
     assert (cluster.commands(kept), cluster.commands(discarded)) == (["on", "off", "on"], ["on", "off"])
 
 
@@ -105,14 +103,15 @@ def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, poo
     configure(pool, "maintained", maintenance={"afterOff": "1s", "duration": "1h"})
     claim = wait_until_ready(pool, slot)
     assert claim.spec.request.call is Call.MAINTENANCE
-    pool.until("the claim has an expiry", lambda: active_claims(pool, slot)[0].spec.expires_at)
     configure(pool, "maintained", maintenance={"afterOff": "14d"})
     assert_cannot_be_forged(pool, slot, MaintenanceRecord.annotation)
 
     cordon(pool, slot, on=True)
-    expired = {"spec": {"expiresAt": format_time(claim.metadata.creation_timestamp)}}
-    generation = pool.client.patch(NodeClaim, claim.name, pool.namespace, MergePatch(expired)).metadata.generation
-    pool.until("the expiry is seen", lambda: active_claims(pool, slot)[0].status.observed_generation == generation)
+    configure(pool, "maintained", maintenance={"duration": "1s"})
+    pool.until(
+        "only the cordon requests the machine",
+        lambda: [request.name for request in pool.slot(slot).status.requests] == ["its node is cordoned"],
+    )
     assert active_claims(pool, slot)[0].wants_machine
 
     cordon(pool, slot, on=False)

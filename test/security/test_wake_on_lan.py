@@ -21,14 +21,14 @@ PODS, JOBS = f"/api/v1/namespaces/{NAMESPACE}/pods", f"/apis/batch/v1/namespaces
 FORGED = {"annotations": {names.ANNOTATION_POWER_REQUEST: '{"driver": "wakeOnLan"}'}}
 
 
-def build_wake_job(cluster, name, **spec):
+def build_wake_job(cluster, name, job_type=names.JOB_TYPE_STARTUP, **spec):
     deployment = cluster.plane.client.get(f"/apis/apps/v1/namespaces/{OPERATOR_NAMESPACE}/deployments/{MANAGER}")
     power = {"startup": {"wakeOnLan": {"mac": "52:54:00:12:34:56"}}}
     slot = Builders.slot().model_copy(update={"spec": SlotSpec.model_validate({"power": power, **spec})})
     command = build_power_command(
         slot, PowerAction.ON, deployment["spec"]["template"]["spec"]["containers"][0]["image"]
     )
-    body = build_job(name, names.JOB_TYPE_STARTUP, slot, None, command, JobOptions())
+    body = build_job(name, job_type, slot, None, command, JobOptions())
     body["metadata"] = {"name": name}
     return body
 
@@ -113,3 +113,15 @@ def test_operator_can_wake_a_standalone_machine_without_a_shutdown(cluster):
     probe = {"tcpSocket": {"host": "nas.lan", "port": 22}}
     body = build_wake_job(cluster, "nas", probe=probe)
     assert cluster.actor(MANAGER_USER).api.request("POST", JOBS, body=body, query={"dryRun": "All"}).status == 201
+
+
+@pytest.mark.usefixtures("job")
+def test_repeated_startup_and_its_pod_pass_the_policies(cluster):
+    body = build_wake_job(cluster, "again", names.JOB_TYPE_WAKE, kubernetesNodeName="worker")
+    controller, dry_run = cluster.plane.api("system:kube-controller-manager", ("system:masters",)), {"dryRun": "All"}
+    assert not body["spec"]["suspend"]
+    assert cluster.actor(MANAGER_USER).api.request("POST", JOBS, body=body, query=dry_run).status == 201
+    pod = pod_of(body, "again")
+    assert controller.request("POST", PODS, body=pod, query=dry_run).status == 201
+    pod["spec"]["containers"][0]["image"] = "attacker"
+    assert_denied(policies.WAKE_IMAGE_POLICY, controller, "POST", PODS, pod)

@@ -3,7 +3,6 @@
 import pytest
 import yaml
 from harness.schedule import ALWAYS_CLOSED
-from installed.claims import claim_body, create_claim
 from installed.cluster import OPERATOR_NAMESPACE, ROOT
 
 from homelab_api import names
@@ -12,16 +11,15 @@ from homelab_autoscaler.install.permissions import WEB_ACCOUNT
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime.client.patch import MergePatch, merge
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
 INFRA = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}"
 SCHEDULES = f"/apis/{fivespot.GROUP}/v1beta1/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
-CLAIM, POOL, SLOT = f"{INFRA}/nodeclaims/web-claim", f"{INFRA}/groups/pool", f"{INFRA}/nodes/web-kept"
+POOL, SLOT = f"{INFRA}/groups/pool", f"{INFRA}/nodes/web-kept"
 ENABLED, DISABLED, RECLAIMED = (f"{SCHEDULES}/web-{name}" for name in ("enabled", "disabled", "reclaimed"))
 NEW_OBJECTS = {
-    "nodeclaims": claim_body("web-new", "web-slot"),
     "nodereclaims": {"kind": "NodeReclaim", "metadata": {"name": "web"}, "spec": {"slotRef": {"name": "web"}}},
 }
 OWNED = {"metadata": {"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "gone"}]}}
@@ -34,22 +32,20 @@ def annotate(key, value="true"):
 
 
 ALLOWED = [
-    ("nodeclaims", annotate(fivespot.ANNOTATION_OUTSIDE_WINDOW)),
     ("nodereclaims", {"spec": {"reason": "games"}}),
-    (CLAIM, {"spec": {"expiresAt": "2099-01-01T00:00:00Z"}, **annotate(names.ANNOTATION_END_REASON, "DeletedByHand")}),
     (POOL, annotate(Freeze.annotation, "2099-01-01T00:00:00Z")),
-    (SLOT, annotate(KeepOff.annotation, "{}")),
+    (SLOT, annotate(StoredRequests.annotation, '{"on":{}}')),
+    (SLOT, annotate(StoredRequests.annotation, '{"off":{}}')),
     (ENABLED, annotate(fivespot.ANNOTATION_OVERRIDE)),
     (RECLAIMED, {"spec": {"enabled": True}, **annotate(fivespot.ANNOTATION_RECLAIM_DISABLED, None)}),
 ]
 DENIED = [
-    *((target, change) for target in (*NEW_OBJECTS, CLAIM, POOL, SLOT, ENABLED) for change in (OWNED, HELD, LABELLED)),
-    *((target, annotate(names.ANNOTATION_FORCE_DRAIN)) for target in ("nodeclaims", CLAIM, POOL, SLOT)),
-    *((target, {"spec": {"drainTimeout": "0s"}}) for target in ("nodeclaims", CLAIM)),
-    ("nodeclaims", {"spec": {"request": {"call": "IncreaseSize"}}}),
+    *((target, change) for target in (*NEW_OBJECTS, POOL, SLOT, ENABLED) for change in (OWNED, HELD, LABELLED)),
+    *((target, annotate(names.ANNOTATION_ABANDON)) for target in (POOL, SLOT)),
+    (SLOT, annotate(StoredRequests.annotation, '{"adopted":true}')),
+    (SLOT, annotate(StoredRequests.annotation, '{"off":{"forcedAt":"2099-01-01T00:00:00Z"}}')),
     ("nodereclaims", {"spec": {"scheduledMachine": "other"}}),
     ("nodereclaims", {"spec": {"nodeUid": "other"}}),
-    (CLAIM, annotate(names.ANNOTATION_END_REASON, "KillSwitch")),
     (POOL, {"spec": {"maxSize": 77}}),
     (SLOT, {"spec": {"startupPodSpec": {"image": "other"}}}),
     (ENABLED, {"spec": {"enabled": False}}),
@@ -70,7 +66,6 @@ def thief(cluster, pool, webhook_down):
     ]
     cluster.apply_objects([body for body in bodies if body["metadata"]["name"] == WEB_ACCOUNT])
     admin = cluster.plane.client
-    create_claim(cluster.client, "web-claim", "web-slot")
     pool.create_slot("web-kept", "web-kept")
     for path in (ENABLED, DISABLED, RECLAIMED):
         name = path.rpartition("/")[2]
@@ -87,7 +82,7 @@ def thief(cluster, pool, webhook_down):
         }
         admin.create(SCHEDULES, body)
     yield cluster.plane.api(f"system:serviceaccount:{OPERATOR_NAMESPACE}:{WEB_ACCOUNT}")
-    for path in (CLAIM, SLOT, ENABLED, DISABLED, RECLAIMED):
+    for path in (SLOT, ENABLED, DISABLED, RECLAIMED):
         admin.delete(path)
 
 
@@ -106,7 +101,8 @@ def test_token_can_write_only_the_fields_of_the_actions(thief):
     for target, change in DENIED:
         response = dry_run(thief, target, change)
         assert response.status == 403, (target, change, response.body)
-        assert f"the ServiceAccount {WEB_ACCOUNT} can" in str(response.body), (target, change)
+        # The API server reports only one denial, and the policy for all users covers slots too.
+        assert ("ValidatingAdmissionPolicy" if target == SLOT else f"{WEB_ACCOUNT} can") in str(response.body), change
 
 
 def test_token_has_no_other_permissions(cluster, thief):
@@ -119,8 +115,8 @@ def test_token_has_no_other_permissions(cluster, thief):
 
     writes = {
         "groups": ["patch"],
-        "nodes": ["patch"],
-        "nodeclaims": ["create", "delete", "force", "patch"],
+        "nodes": ["keep-off", "patch"],
+        "nodeclaims": [],
         "nodereclaims": ["create", "delete", "reclaim"],
         "scheduledmachines": ["patch"],
     }

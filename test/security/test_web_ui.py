@@ -27,6 +27,7 @@ from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview, Service
 from homelab_autoscaler.runtime.recorder import CoreEvent
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.web.auth.delegation import DelegatedUser, delegated_client
 from homelab_autoscaler.web.auth.proxy import SECRET_HEADER
 from homelab_autoscaler.web.auth.sign_in import MAX_TOKEN_LENGTH
@@ -151,11 +152,12 @@ def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_nam
     request.addfinalizer(lambda: pool.client.patch(Group, "pool", POOLS_NAMESPACE, unfreeze))
     act(site, admin, api("pools", "pool", "freeze"), {"for": "1h"})
     assert admin.username in pool.client.get(Group, "pool", POOLS_NAMESPACE).metadata.annotations[Freeze.annotation]
-    act(site, admin, api("machines", machine, "claim"), {"for": "1h", "force": True})
-    act(site, admin, api("machines", machine, "claim"), {"for": "2h", "force": True})
-    (claim,) = site.objects(NodeClaim, machine)
-    assert claim.spec.requested_by == admin.username
+    act(site, admin, api("machines", machine, "claim"), {"for": "1h"})
+    act(site, admin, api("machines", machine, "claim"), {"for": "2h"})
+    assert StoredRequests.read(pool.slot(machine)).on.by == admin.username
     act(site, admin, api("machines", machine, "release"))
+    act(site, admin, api("machines", machine, "keep-off"), {"for": "1h"})
+    act(site, admin, api("machines", machine, "undo-keep-off"))
     act(site, admin, api("schedules", machine, "extend"), {"for": "1h"})
     act(site, admin, api("schedules", machine, "skip"))
     act(site, admin, api("machines", machine, "reclaim"))
@@ -186,12 +188,14 @@ def test_users_cannot_exceed_their_roles(site):
         (viewer, api("machines", desk, "reclaim"), {}),
         (viewer, api("pools", "pool", "freeze"), {"for": "1h"}),
         (operator, api("schedules", desk, "extend"), {"for": "1h"}),
-        (operator, api("machines", desk, "claim"), {"force": True}),
+        (operator, api("machines", desk, "keep-off"), {"for": "1h"}),
         (owner, api("machines", other, "reclaim"), {}),
     ):
         response = browser.post_json(path, body)
         assert response.status == 403, (path, response.text)
-    assert [site.objects(kind, name) for kind in (NodeClaim, NodeReclaim) for name in (desk, other)] == [[]] * 4
+    for name in (desk, other):
+        assert site.objects(NodeReclaim, name) == []
+        assert StoredRequests.read(site.cluster.pool().slot(name)) == StoredRequests()
 
     act(site, owner, api("machines", desk, "reclaim"))
     site.cluster.pool().until("the schedule is disabled", lambda: not site.schedule(desk).spec.is_enabled)
@@ -225,11 +229,14 @@ def press(browser, kind, url):
     [
         ("off", {"operator": "claim", "owner": "reclaim", "admin": "claim keep-off"}),
         ("claimed", {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off"}),
-        ("closed", {"operator": "", "owner": "reclaim", "admin": "claim keep-off extend"}),
-        ("forced", {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off extend"}),
+        ("closed", {"operator": "claim", "owner": "reclaim", "admin": "claim keep-off extend"}),
+        (
+            "outside",
+            {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off extend"},
+        ),
         (
             "extended",
-            {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off extend skip follow"},
+            {"operator": "claim", "owner": "reclaim", "admin": "claim keep-off extend skip follow"},
         ),
         ("reclaimed", {"operator": "", "owner": "return", "admin": "keep-off"}),
     ],
@@ -240,8 +247,8 @@ def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
 
     def new_machine():
         machine = site.add_machine(f"{state}-{next(numbers)}", scheduled=state not in {"off", "claimed"})
-        if state in {"claimed", "forced"}:
-            act(site, helper, api("machines", machine, "claim"), {"for": "2h", "force": True})
+        if state in {"claimed", "outside"}:
+            act(site, helper, api("machines", machine, "claim"), {"for": "2h"})
         elif state == "extended":
             act(site, helper, api("schedules", machine, "extend"), {"for": "1h"})
             pool.until("the schedule claims it", lambda: pool.slot(machine).status.display_status != "Off")
@@ -270,7 +277,7 @@ def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
     for prefix in ("/dashboard", "/api/v1"):
         assert neighbour.page(f"{prefix}/machines/{POOLS_NAMESPACE}/{machine}").status == 403
     assert neighbour.post_json(api("machines", machine, "claim")).status == 403
-    assert site.objects(NodeClaim, machine) == []
+    assert not StoredRequests.read(site.cluster.pool().slot(machine)).on
     act(site, neighbour, api("pools", "neighbour", "freeze", "cellar"), {"for": "1h"})
 
 
@@ -335,7 +342,7 @@ def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromiu
         foreign.evaluate(SUBMIT_FORM, [site.proxy.origin + path.replace("/api/v1", "/dashboard"), token])
         expect(foreign.locator("body")).to_contain_text("another site sent this request")
         foreign.close()
-        assert site.objects(NodeClaim, machine) == []
+        assert not StoredRequests.read(site.cluster.pool().slot(machine)).on
 
         row = page.locator(f'[id="row/{POOLS_NAMESPACE}/{machine}"]')
         row.locator("summary").click()
@@ -406,7 +413,7 @@ def test_forged_proxy_headers_are_rejected(site):
     forged = [root, ("Remote-Groups", "family"), secret]
     assert CookieClient(site.proxy.port, forged).post_json(path).status == 401
     assert CookieClient(site.proxy.port, forged, login="eve").post_json(path).status == 403
-    assert site.objects(NodeClaim, machine) == []
+    assert not StoredRequests.read(site.cluster.pool().slot(machine)).on
 
     act(site, CookieClient(site.proxy.port, login="child"), path)
     token = site.cluster.client.request_token(OPERATOR_NAMESPACE, WEB_ACCOUNT, 600)

@@ -106,11 +106,7 @@ def ipmi_flags(bmc):
 
 def wait_until_off(pool, guest):
     """Wait until the operator reports the guest as off, and return QEMU's state."""
-
-    def is_unclaimed():  # A claim that another one has replaced stays for its TTL.
-        return all(claim.get("status", {}).get("reason") == "Superseded" for claim in pool.claims(guest))
-
-    guest.cluster.until("the slot is off and unclaimed", lambda: is_unclaimed() and pool.phase(guest) == "off")
+    guest.cluster.until("the slot is off and unclaimed", lambda: not pool.claims(guest) and pool.phase(guest) == "off")
     return qemu_state()
 
 
@@ -323,6 +319,7 @@ def test_activity_check_keeps_the_machine_on_until_use_ends_or_is_overridden(
         installation.command("unclaim", guest.name, "--force")
         assert wait_until_off(pool, guest) == "shutdown"
 
+    installation.command("keep-off", guest.name, "--undo")
     wake_with_pod(guest, workload)
     pool.until_ready(guest)
     boot = boot_id(guest)

@@ -159,8 +159,8 @@ def test_power_cut_sheds_the_pool_and_the_manual_claim_returns(ups, pool, instal
     assert (pool.claims(machine), pool.commands(machine)) == ([], ["on", "off"])
 
     ups.set("OL", charge=70)
-    claim = pool.until_ready(machine)["spec"]
-    assert (claim["request"]["call"], claim["expiresAt"]) == ("Manual", expiry)
+    request = pool.until_ready(machine)["status"]["requests"][0]
+    assert (request["source"], request["until"]) == ("Manual", expiry)
     cluster.until("the workload runs again", workload.running)
     assert (pool.commands(machine), pool.commands(other)) == (["on", "off", "on"], [])
     installation.doctor()

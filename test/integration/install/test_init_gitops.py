@@ -9,9 +9,7 @@ import yaml
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApplyPatch, MergePatch
-from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
-from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(400)]
 
@@ -93,16 +91,13 @@ def test_git_alone_decides_after_flux_has_applied_the_file(cluster, name, init):
     assert cluster.pool().slot(name).spec == spec
 
 
-def test_flux_keeps_the_wait_for_a_power_test_and_what_other_commands_set(cluster, name, init, tmp_path):
-    _, group, slot = init("--no-apply")
-    # The operator cannot replace the request with a claim while a kept-off machine is still running.
-    group["metadata"]["annotations"] = {Freeze.annotation: "restored"}
-    slot["metadata"]["annotations"] = KeepOff().to_annotation()
-    (tmp_path / f"{name}.yaml").write_text(yaml.safe_dump_all([group, slot]))
-    init("--apply --timeout=1s || true")
-    cluster.shell(f"homelab-autoscaler keep-off {name} --for=1h")
-    del slot["metadata"]["annotations"]
-
+def test_flux_keeps_the_wait_for_a_power_test_and_what_other_commands_set(cluster, name, init):
+    _, group, slot = init("--apply")
     apply_like_flux(cluster, group, slot)
+    assert StoredRequests.read(cluster.pool().slot(name)).untested
 
-    assert {PowerTest.annotation, KeepOff.annotation} <= cluster.pool().slot(name).metadata.annotations.keys()
+    cluster.shell(f"homelab-autoscaler claim {name} --for=1h")
+    apply_like_flux(cluster, group, slot)
+    requests = StoredRequests.read(cluster.pool().slot(name))
+    assert requests.on
+    assert requests.untested

@@ -18,8 +18,6 @@ pytestmark = pytest.mark.any_control_plane
 RECORDS = {
     f"{names.GROUP}/{name}": "from the operator"
     for name in (
-        "manual-request",
-        "standing-request",
         "remembered-node",
         "power-on-record",
         "pending-shutdown",

@@ -1,14 +1,9 @@
 import pytest
-from virtual.ups import UPS_SPEC
 
-from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
 from homelab_autoscaler.slot.pod_policy import PodPolicy
-from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.webhook.claims import NO_DEADLINE_WARNING, SCALE_DOWN_WARNING, ClaimValidator
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 
@@ -68,20 +63,6 @@ def test_claim_updates_and_deletes_are_always_allowed(make, operation, subresour
     old = make.claim("mine", phase="ready")
     new = None if operation == "DELETE" else make.claim("mine", phase="failed")
     assert admission(review(new, operation, old, subresource=subresource)).allowed
-
-
-@pytest.mark.parametrize(
-    ("predecessor", "expires_in", "allowed"), [("shed", -1, True), ("shed", 60, False), ("other", -1, False)]
-)
-def test_shed_pool_accepts_only_the_expired_successor_of_a_shed_claim(make, predecessor, expires_in, allowed):
-    slot, claim = make.slot(), make.claim(call="Manual", spec={"expiresAt": format_time(make.at(expires_in))})
-    slot.metadata.annotations[ShedClaim.annotation] = '{"claimUid": "shed", "call": "Manual", "expiresAt": null}'
-    claim.metadata.annotations[names.ANNOTATION_HANDOVER_FROM] = predecessor
-    pool = Group.from_json({**make.group(ups=UPS_SPEC).to_json(), "status": {"ups": {"state": "Shedding"}}})
-    admission = ClaimValidator(lambda *_: slot, lambda *_: [], lambda *_: None, lambda: make.at(0), lambda *_: pool)
-    decision = admission(review(claim))
-    assert decision.allowed is allowed
-    assert allowed or "is in a power cut" in causes(decision)["spec.slotRef"]
 
 
 def test_claim_for_missing_slot_is_denied(make):
@@ -358,30 +339,28 @@ def test_service_account_without_mounted_token_gives_warning(make):
     assert not slot_admission(make, policy=named)(review(slot)).warnings
 
 
-def review_outside_window(make, closed, **metadata):
+def review_outside_window(make, closed, call="Manual"):
     admission = ClaimValidator(lambda ns, n: make.slot(n), lambda ns, n: (), lambda ns, n: closed, lambda: make.at(0))
-    return admission(review(make.claim(call="Manual", spec={"deadlineAt": "2026-03-04T12:00:00Z"}, **metadata)))
+    return admission(review(make.claim(call=call, spec={"deadlineAt": "2026-03-04T12:00:00Z"})))
 
 
-def test_claim_outside_schedule_window_is_denied_unless_annotated(make):
+def test_claim_outside_schedule_window_is_denied_unless_it_is_manual(make):
     closed = ClosedSchedule(
         'schedule "office" is outside its window; the next window opens 2026-03-05T09:00:00+01:00', make.at(3600)
     )
-    decision = review_outside_window(make, closed)
+    decision = review_outside_window(make, closed, "IncreaseSize")
     assert causes(decision) == {
         "spec.slotRef": (
             'Forbidden: slot "worker-01" cannot be claimed: its schedule has no open window. To claim it anyway, '
-            'annotate the claim with 5spot.finos.org/outside-window="true". Run `homelab-autoscaler explain worker-01` '
-            "for details"
+            'set spec.request.call to "Manual". Run `homelab-autoscaler explain worker-01` for details'
         )
     }
-    assert review_outside_window(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"}).allowed
-    assert not review_outside_window(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "yes"}).allowed
+    assert review_outside_window(make, closed).allowed
 
 
-def test_annotation_does_not_override_kill_switch(make):
+def test_manual_claim_does_not_override_kill_switch(make):
     killed = ClosedSchedule('the kill switch of schedule "office" is on', None, kill_switch=True)
-    decision = review_outside_window(make, killed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
+    decision = review_outside_window(make, killed)
     assert causes(decision) == {
         "spec.slotRef": (
             'Forbidden: slot "worker-01" cannot be claimed: the kill switch of its schedule is on. Run '

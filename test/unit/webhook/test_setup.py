@@ -13,8 +13,8 @@ from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.client.client import ObjectList
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, NotReadyError
-from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.pod_policy import PodPolicy
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.webhook.handlers import (
     PATH_CLAIMS,
     PATH_GROUPS,
@@ -124,17 +124,17 @@ def test_claim_is_denied_while_its_pool_is_shed(make, state, allowed):
 
 @pytest.mark.parametrize(("until", "allowed"), [("2100-01-01T00:00:00Z", False), ("2000-01-01T00:00:00Z", True)])
 def test_claim_is_denied_while_its_machine_is_kept_off(make, until, allowed):
-    slot = make.slot(metadata={"annotations": {KeepOff.annotation: until}})
+    slot = make.slot(metadata={"annotations": {StoredRequests.annotation: f'{{"off":{{"until":"{until}"}}}}'}})
     decision = judges(EmptyCacheManager(held=[slot]))[PATH_CLAIMS](create_request(make.claim().to_json()))
     assert (decision.allowed, "--undo" in str(decision)) == (allowed, not allowed)
 
 
-@pytest.mark.parametrize("value", ["false", "", "2h", '{"enabled": false}'])
-def test_unreadable_keep_off_is_rejected_unless_it_is_already_stored(make, value):
-    slot = make.slot(metadata={"annotations": {KeepOff.annotation: value}}).to_json()
+@pytest.mark.parametrize("value", ["false", "", "2h", '{"off": {"untill": "2100-01-01T00:00:00Z"}}'])
+def test_unreadable_requests_are_rejected_unless_they_are_already_stored(make, value):
+    slot = make.slot(metadata={"annotations": {StoredRequests.annotation: value}}).to_json()
     judge, request = judges(EmptyCacheManager())[PATH_SLOTS], create_request(slot)
     (cause,) = judge(request).causes
-    assert (KeepOff.annotation in str(cause), "remove the annotation" in str(cause)) == (True, True)
+    assert (StoredRequests.annotation in str(cause), "remove the annotation" in str(cause)) == (True, True)
     assert judge(replace(request, operation="UPDATE", old_object=slot)).allowed
 
 
