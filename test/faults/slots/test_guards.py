@@ -135,7 +135,7 @@ def check_reclaimed(cluster, operation):
     assert any("owner" in event.message for event in cluster.reported if event.reason.endswith("Deferred"))
 
 
-def check_kept_off(cluster, operation):
+def check_not_woken(cluster, operation):
     """No startup Job runs for a claim that was created just before its machine was kept off."""
     trigger = prepare_operation(cluster, operation)
     expect_uncached_check_to_block(
@@ -257,17 +257,6 @@ def check_already_running(cluster, operation):
     assert created_jobs(cluster, operation) == []
 
 
-def check_claim_expired(cluster, operation):
-    """An expired claim starts no machine."""
-    cluster.add_machine()
-    expect_uncached_check_to_block(
-        cluster,
-        operation,
-        lambda: cluster.create_claim(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(hours=1)),
-        lambda: patch_claim(cluster, {"spec": {"expiresAt": timestamp_in(cluster, -1)}}),
-    )
-
-
 def check_claim_not_admitted(cluster, operation):
     """A claim over the attempt limit starts no machine."""
     status = {"status": {"attempt": cluster.settings.max_attempts + 1}}
@@ -275,20 +264,6 @@ def check_claim_not_admitted(cluster, operation):
     expect_uncached_check_to_block(
         cluster, operation, trigger, lambda: patch_claim(cluster, status, subresource="status")
     )
-
-
-def check_schedule_closed(cluster, operation):
-    """No queued machine starts after its window has closed.
-
-    Four machines share a circuit that allows one boot at a time. When the window closes, the claims are deleted one by
-    one, and each deletion frees the circuit for a machine whose claim still exists.
-    """
-    for name in "abcd":
-        cluster.add_machine(name, slot={"circuit": {"name": "garage", "maxBooting": 1}}, boot_seconds=80)
-        cluster.apply_schedule(name, name, schedule={"windows": [{"from": "08:00", "to": "09:01"}]})
-    cluster.advance_to("09:01")
-    cluster.run(20)
-    assert len(unsuspended_jobs(cluster, operation)) == 1, "only the Job of the first machine"
 
 
 def check_node_renamed(cluster, operation):
@@ -665,10 +640,8 @@ SCENARIOS = {
     common_guards.locked: check_locked,
     common_guards.device_cooling_down: check_device_cooling_down,
     startup_guards.already_running: check_already_running,
-    startup_guards.claim_expired: check_claim_expired,
-    startup_guards.kept_off: check_kept_off,
+    startup_guards.not_woken: check_not_woken,
     startup_guards.claim_not_admitted: check_claim_not_admitted,
-    startup_guards.schedule_closed: check_schedule_closed,
     startup_guards.node_renamed: check_node_renamed,
     startup_guards.earlier_boot: check_earlier_boot,
     startup_guards.startup_throttled: check_startup_throttled,

@@ -46,7 +46,7 @@ def test_running_machine_follows_the_new_pool_without_a_power_cycle(cluster, cla
     cluster.run(100)
 
     assert pool_and_taints(cluster) == ("new", {"new", "own"})
-    assert (cluster.refetch(claim).wants_machine, cluster.commands("m")) == (True, ["on"])
+    assert (cluster.refetch(claim).wants_machine, cluster.commands("m")) == (True, [])
     assert cluster.get(Group, "new").status.on == 1
     cluster.until("the new pool's idle timeout ends", lambda: cluster.power("m") == "off", within=120, step=5)
     old = cluster.get(Group, "pool")

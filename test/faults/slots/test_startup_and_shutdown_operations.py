@@ -134,9 +134,8 @@ def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cl
 def test_claim_for_running_machine_waits_for_lock_and_emits_event(cluster):
     cluster.add_machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
-    claim = cluster.create_claim()
-    cluster.run(200)
     add_foreign_lock(cluster, "scale-down", 300)
+    claim = cluster.create_claim()
     cluster.run(290)
     assert cluster.phase(claim) == "pending"
     assert ("m", "Normal", "ScaleUpDeferred") in {(entry.name, entry.type, entry.reason) for entry in cluster.reported}

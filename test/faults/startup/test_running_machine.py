@@ -238,7 +238,7 @@ def test_claim_deleted_just_after_slot_was_locked_leaves_no_lock_or_pending_shut
     start_machine_without_slot(cluster, cordoned=False)
     set_pause(cluster, "freeze", paused=True)
     cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
-    claim = cluster.create_claim(call=Call.ADOPT)
+    claim = cluster.create_claim()
     hook = RequestHook(
         cluster, lambda _, __, body: names.ANNOTATION_LOCK.encode() in body, action=lambda: cluster.delete_claim(claim)
     )

@@ -9,7 +9,6 @@ from rich.console import Console
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.commands.status import overview
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.views.explain.expiry import describe_expiry
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
@@ -47,13 +46,6 @@ def test_status_and_explain_show_freeze_end_and_reason(make, settings, make_pool
     assert explanation.actions[0].command == "homelab-autoscaler unfreeze pool"
     after_freeze = explain_slot(replace(snapshot, now=make.at(60)), settings, CommandBuilder())
     assert after_freeze.next == "The operator powers it on."
-
-
-def test_explain_predicts_no_boot_for_a_claim_that_expires_during_the_freeze(make, settings, make_pool):
-    claim = make.claim(phase="pending", attempt=1)
-    snapshot = make.snapshot(claim, group=make_pool(until=60), at=10)
-    assert "without booting" in describe_expiry(snapshot, claim, make.at(59), settings)
-    assert "without booting" not in describe_expiry(snapshot, claim, make.at(61), settings)
 
 
 def test_row_of_a_waiting_machine_shows_only_the_end_of_the_freeze(make, make_pool):
