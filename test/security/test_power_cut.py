@@ -92,7 +92,7 @@ def test_users_request_outlasts_a_power_cut_unless_a_claimer_ends_it(cluster, po
         step(lambda: upsd.set("OL CHRG", 60), "Mains")
         (request,) = wait_until_ready(pool, kept).status.requests
         configure(pool, group, ups=None)
-    assert (request.source, request.name, format_time(request.until)) == (Call.MANUAL, "ada", EXPIRY)
+    assert (request.source, request.requester, format_time(request.until)) == (Call.MANUAL, "a user (ada)", EXPIRY)
     assert (cluster.commands(kept), cluster.commands(discarded)) == (["on", "off", "on"], ["on", "off"])
 
 
@@ -110,7 +110,7 @@ def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, poo
     configure(pool, "maintained", maintenance={"duration": "1s"})
     pool.until(
         "only the cordon requests the machine",
-        lambda: [request.name for request in pool.slot(slot).status.requests] == ["its node is cordoned"],
+        lambda: ["cordoned" in request.requester for request in pool.slot(slot).status.requests] == [True],
     )
     assert active_claims(pool, slot)[0].wants_machine
 

@@ -16,7 +16,6 @@ from homelab_autoscaler.slot.requests import MAX_SCRIPTS, Off, On, StoredRequest
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
 SLOT = "requested"
-COLLECTOR = "generic-garbage-collector"
 SLOTS = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}/nodes"
 LATER = datetime(2099, 1, 1, tzinfo=UTC)
 OFF, FORCED = '{"off":{"by":"alice"}}', '{"off":{"forcedAt":"2099-01-01T00:00:00Z"}}'
@@ -134,8 +133,7 @@ def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, 
 
 def test_permission_to_patch_slots_does_not_allow_power_jobs(cluster):
     user = cluster.actor("claiming-editor", "edit", "homelab-autoscaler-operator")
-    cluster.plane.client.create("/api/v1/namespaces/kube-system/serviceaccounts", {"metadata": {"name": COLLECTOR}})
-    collector = cluster.plane.api(f"system:serviceaccount:kube-system:{COLLECTOR}")
+    collector = cluster.actor("job-collector", "system:controller:generic-garbage-collector").api
     pod = {"spec": {"restartPolicy": "Never", "containers": [{"name": "job", "image": "job"}]}}
     job = {"metadata": {"name": "imitation", "labels": {names.LABEL_NODE: SLOT}}, "spec": {"template": pod}}
     job["spec"]["suspend"] = True

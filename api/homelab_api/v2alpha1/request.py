@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Final
 
 from homelab_api.meta import KubeModel, Time
 from homelab_api.schema import Bounds, ListType
@@ -27,4 +27,6 @@ class RequestStatus(KubeModel):
     """Why the request does not count now, for example a power cut."""
 
 
-RequestList = Annotated[list[RequestStatus], ListType("atomic")]
+MAX_REQUESTS: Final = 256
+"""A status lists only the first requests."""
+RequestList = Annotated[list[RequestStatus], ListType("atomic"), Bounds(max_items=MAX_REQUESTS)]

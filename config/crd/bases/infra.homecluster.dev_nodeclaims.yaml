@@ -334,6 +334,7 @@ spec:
                       type: string
                       maxLength: 1024
                 x-kubernetes-list-type: atomic
+                maxItems: 256
               usedByPods:
                 description: A pod has needed the machine during this claim, so the pool's idle timeout applies.
                 type: boolean

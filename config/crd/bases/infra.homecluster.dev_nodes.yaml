@@ -5918,6 +5918,7 @@ spec:
                       type: string
                       maxLength: 1024
                 x-kubernetes-list-type: atomic
+                maxItems: 256
               lastClaim:
                 description: Summary of the most recently finished claim.
                 type: object

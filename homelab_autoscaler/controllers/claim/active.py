@@ -12,6 +12,7 @@ from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import Condition, format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason, SlotCondition
+from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import is_past_deadline
 from homelab_autoscaler.claim.sources import MANUAL, source_of
@@ -191,7 +192,7 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
         slot = record_summary(deps, slot, finished)
     is_users = (claim.is_applied and source_of(claim) is MANUAL) or has_new_user_request(replace(snapshot, slot=slot))
     attempt = next_attempt(slot.status.last_claim, snapshot.now, deps.settings, resets=is_users or snapshot.is_running)
-    requests = [request.to_status() for request in deps.request_input(snapshot).counted]
+    requests = [request.to_status() for request in deps.request_input(snapshot).counted[:MAX_REQUESTS]]
     return deps.claim_status.set_attempt(claim, attempt, requests)
 
 

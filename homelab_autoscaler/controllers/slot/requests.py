@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot, complete_before_heartbeat_expires
@@ -136,7 +137,7 @@ def _find_end_reason(deps: ControllerDependencies, inputs: RequestInput) -> Reas
 
 def list_requests_on_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Update the active claim's `status.requests`. Return whether it was written."""
-    claim, counted = snapshot.live_claim, deps.request_input(snapshot).counted
+    claim, counted = snapshot.live_claim, deps.request_input(snapshot).counted[:MAX_REQUESTS]
     if claim is None or not claim.status.attempt or not counted:  # The claim controller writes the first list.
         return False
     return deps.claim_status.set_requests(claim, [request.to_status() for request in counted]) is not claim

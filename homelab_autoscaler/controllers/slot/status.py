@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import find_condition, new_condition
 from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
@@ -134,7 +135,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     managed = _MANAGED_CONDITIONS if slot.spec.power else (*_MANAGED_CONDITIONS, SlotCondition.POWER)
     publish_condition_warnings(deps.recorder, slot, changes)
     obsolete = [condition_type for condition_type in managed if condition_type not in reported]
-    requests = [request.to_status() for request in deps.request_input(snapshot).requests]
+    requests = [request.to_status() for request in deps.request_input(snapshot).requests[:MAX_REQUESTS]]
     if not deps.slot_status.write_reconciled(snapshot, changes, obsolete, requests):
         return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now))
     # Reconcile again when the oldest history entry has to be dropped from the status.

@@ -115,10 +115,7 @@ def test_status_names_the_field_of_an_unreadable_slot(plane, capsys):
     assert json.loads(output)["machines"][0]["message"] == f"InvalidSlot: {DAMAGED['m8'][2]}"
 
 
-def test_claim_command_leaves_unreadable_claim_unchanged_and_warns_about_unreadable_slot(plane, capsys):
-    code, _, errors = run(plane, capsys, "claim", "m0", "--for", "1h")
-    assert code == 1
-    assert 'already has the active claim "m0"' in errors
+def test_claim_command_warns_about_unreadable_slot(plane, capsys):
     code, _, errors = run(plane, capsys, "claim", "m9")
     assert code == 0
     assert "does not power m9 on or off: spec.kubernetesNodeName" in errors

@@ -265,7 +265,7 @@ def test_every_user_role_can_read_every_crd(role):
     assert readable == CRD_RESOURCES
 
 
-def test_only_manager_and_admin_can_write_slots_schedules_and_status():
+def test_only_manager_admin_and_claimers_can_write_slots_schedules_or_status():
     write_verbs = {"create", "update", "patch", "delete"}
     slots = {"nodes", "nodes/status", "nodeclaims/status", "groups/status", "nodereclaims/status"}
     schedules = {"scheduledmachines", "scheduledmachines/status"}
@@ -276,4 +276,5 @@ def test_only_manager_and_admin_can_write_slots_schedules_and_status():
         and (slots | schedules) & set(rule["resources"])
         and write_verbs & set(rule["verbs"])
     }
-    assert writers == {f"{MANAGER}-pools", f"{MANAGER}-admin"}
+    # test/security/test_slot_requests.py shows that the last role can change only a slot's requests.
+    assert writers == {f"{MANAGER}-pools", f"{MANAGER}-admin", f"{MANAGER}-operator"}

@@ -235,7 +235,7 @@ spec:
                   description: 'What happens to a machine without an owner that is powered on manually, for example for maintenance.'
                   properties:
                     keepFor:
-                      description: 'Give the machine a claim that expires after this time, at most 30d. By default, it is powered off again.'
+                      description: 'Keep the machine on for this time, at most 30d. By default, it is powered off again.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -996,7 +996,7 @@ spec:
       name: v2alpha1
       schema:
         openAPIV3Schema:
-          description: 'A request for one machine to be on. The machine stays on while the claim is active.'
+          description: 'Keeps one machine on while it has requests. Create a Manual claim to request a machine yourself.'
           properties:
             apiVersion:
               description: '`infra.homecluster.dev/v2alpha1`.'
@@ -1045,7 +1045,7 @@ spec:
                   description: 'The source of the claim and its pool.'
                   properties:
                     call:
-                      description: 'Source of the claim. Use `Manual` to keep the machine on until you delete the claim. Immutable.'
+                      description: 'Source of the request. Use `Manual` to keep the machine on until you delete the claim. Immutable.'
                       enum:
                         - IncreaseSize
                         - Manual
@@ -1315,6 +1315,7 @@ spec:
                         description: 'Whether the request powers the machine on. Otherwise it only keeps a running machine on.'
                         type: boolean
                     type: object
+                  maxItems: 256
                   type: array
                   x-kubernetes-list-type: atomic
                 shutdownAttempts:
@@ -7147,6 +7148,7 @@ spec:
                         description: 'Whether the request powers the machine on. Otherwise it only keeps a running machine on.'
                         type: boolean
                     type: object
+                  maxItems: 256
                   type: array
                   x-kubernetes-list-type: atomic
               type: object
@@ -7553,7 +7555,7 @@ spec:
                 enabled:
                   default: true
                   description: |-
-                    If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.
+                    If false, the machine is removed gracefully and stays out of the cluster, unless a user claims its slot.
 
                     Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.
                   type: boolean
@@ -7697,9 +7699,9 @@ spec:
                 mode:
                   default: Always
                   description: |-
-                    Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.
+                    Slots only. `Always` requests the machine while a window is open. `OnDemand` only allows other requests then.
 
-                    `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.
+                    `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user's claim always counts.
                   enum:
                     - Always
                     - OnDemand
@@ -7954,7 +7956,7 @@ spec:
                   description: 'The active claim of the slot.'
                   properties:
                     call:
-                      description: 'Source of the claim.'
+                      description: 'Source of the first request of the claim.'
                       enum:
                         - IncreaseSize
                         - Manual
@@ -8358,7 +8360,7 @@ spec:
                 enabled:
                   default: true
                   description: |-
-                    If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.
+                    If false, the machine is removed gracefully and stays out of the cluster, unless a user claims its slot.
 
                     Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.
                   type: boolean
@@ -8502,9 +8504,9 @@ spec:
                 mode:
                   default: Always
                   description: |-
-                    Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.
+                    Slots only. `Always` requests the machine while a window is open. `OnDemand` only allows other requests then.
 
-                    `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.
+                    `OnDemandOutsideWindows` is like `Always`, but allows other requests at any time. A user's claim always counts.
                   enum:
                     - Always
                     - OnDemand
@@ -8759,7 +8761,7 @@ spec:
                   description: 'The active claim of the slot.'
                   properties:
                     call:
-                      description: 'Source of the claim.'
+                      description: 'Source of the first request of the claim.'
                       enum:
                         - IncreaseSize
                         - Manual

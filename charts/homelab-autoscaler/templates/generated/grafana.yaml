@@ -90,7 +90,7 @@ data:
           "id": 2,
           "type": "stat",
           "title": "Requested",
-          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -487,7 +487,7 @@ data:
           "id": 10,
           "type": "timeseries",
           "title": "Active claims by source",
-          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Script, PowerTest, Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout, Dependency, DeleteNodes, DecreaseTargetSize.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -729,7 +729,7 @@ data:
           "id": 16,
           "type": "timeseries",
           "title": "UPS state",
-          "description": "`homelab_autoscaler_group_ups_state`: 1 for the state of a pool's UPS. States: Unknown, Mains, OnBattery, Shedding, Recovering.\n\n`homelab_autoscaler_slot_shed`: 1 for each machine whose shed claim is created again after a power cut.",
+          "description": "`homelab_autoscaler_group_ups_state`: 1 for the state of a pool's UPS. States: Unknown, Mains, OnBattery, Shedding, Recovering.\n\n`homelab_autoscaler_slot_shed`: 1 for each machine with a stored request that a power cut overrules, and that counts again afterwards.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
