@@ -3,7 +3,8 @@
 from datetime import timedelta
 
 import pytest
-from virtual.cluster import NAMESPACE
+from virtual.cluster import NAMESPACE, START
+from virtual.kept_nodes import sleeping_pool
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
@@ -15,6 +16,7 @@ from homelab_autoscaler.actions.script_claims import ScriptRequest
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -161,16 +163,36 @@ def test_autoscaler_cannot_remove_a_node_until_its_other_request_has_ended(clust
     assert created_claims(cluster) == 1
 
 
-@pytest.mark.parametrize("is_operator_down", [False, True])
-def test_scale_down_ends_an_adoption(cluster, is_operator_down):
+@pytest.mark.parametrize("restarts", [False, True])
+def test_scale_down_ends_an_adoption(cluster, restarts):
     add_adopted_machine(cluster)
     cluster.run(5)
     scale_down(cluster)
-    if is_operator_down:
+    if restarts:
         cluster.restart()
     wait_until_off(cluster, within=60)
     cluster.run(300)
     assert (cluster.commands(), cluster.slot().status.requests) == (["off"], [])
+
+
+@pytest.mark.parametrize("wake", [Call.ROLLOUT, Call.MAINTENANCE])
+def test_autoscaler_shares_the_claim_of_a_background_wake(cluster, wake):
+    if wake is Call.ROLLOUT:
+        sleeping_pool(cluster, pool={}).set_image("v2")
+    else:
+        cluster.apply_group(maintenance={"afterOff": "14d", "duration": "5m"})
+        cluster.add_machine(**FAST)
+        cluster.annotate(cluster.slot(), MaintenanceRecord(START - timedelta(days=15)).to_annotation())
+    wait_until_ready(cluster)
+    before = (created_claims(cluster), cluster.commands())
+    assert (sources(cluster), cluster.target_size()) == ({wake}, 0)
+    assert cluster.increase_size()
+    cluster.run(5)
+    assert (sources(cluster), cluster.target_size()) == ({wake, Call.INCREASE_SIZE}, 1)
+    cluster.run(600)
+    assert (sources(cluster), (created_claims(cluster), cluster.commands())) == ({Call.INCREASE_SIZE}, before)
+    scale_down(cluster)
+    wait_until_off(cluster, within=60)
 
 
 def test_adoption_does_not_wake_a_machine_that_a_user_has_shut_down(cluster):

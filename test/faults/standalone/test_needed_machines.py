@@ -24,6 +24,7 @@ pytestmark = pytest.mark.faults
 
 ON_DEMAND = {"pods": "All", "idleTimeout": "2m"}
 ON_WORKER = {"nodeSelector": {names.LABEL_HOSTNAME: "node-w"}}
+WAKE_ON_LAN = {"power": {"startup": {"wakeOnLan": {"mac": "52:54:00:00:00:01"}}}}
 MOUNT = {"volumes": [{"name": "data", "nfs": {"server": "m.lan", "path": "/data"}}]}
 
 
@@ -232,6 +233,8 @@ def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_again(cluster, de
 @pytest.mark.parametrize("requester", ["pod", "guest", "schedule"])
 @pytest.mark.matrix
 def test_machine_that_a_person_has_powered_on_and_off_is_woken_at_once(cluster, requester):
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"startupPodSpec": None, **WAKE_ON_LAN}}))
+    cluster.set_power_script("on", "m")
     cluster.apply_group(wakeOnDemand=ON_DEMAND, manualPowerOn={"keepFor": "2h"})
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
     cluster.run(10)

@@ -9,10 +9,9 @@ from homelab_api.fivespot.v1beta1 import (
     ANNOTATION_OVERRIDE,
     ANNOTATION_RECLAIM_DISABLED,
     ANNOTATION_RECLAIM_DISABLED_FIELD,
-    ClaimRef,
     ScheduledMachine,
 )
-from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine
+from homelab_autoscaler.schedule.backend.base import BackendResult, ObservedMachine
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.status import build_schedule_status
@@ -54,10 +53,6 @@ def decide(time="10:00", observed=ABSENT, schedule=(), spec=(), metadata=(), **s
 
 def conditions(reported):
     return {entry["type"]: f"{entry['status']} {entry['reason']}" for entry in reported.status["conditions"]}
-
-
-def claimed(call):
-    return ObservedMachine(exists=True, refs=MachineRefs(claim=ClaimRef(name="c", uid="u", call=call)))
 
 
 @pytest.mark.parametrize(
