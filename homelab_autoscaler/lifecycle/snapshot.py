@@ -26,6 +26,7 @@ from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.depends_on import paths_to_hosts
 from homelab_autoscaler.slot.future_times import is_far_ahead
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
@@ -231,7 +232,8 @@ class SlotSnapshot(SlotObjects):
         claim = self.owning_claim
         is_requested = claim is not None and claim.wants_machine
         shutdown_pending = not is_requested and self.has_pending_shutdown
-        if ended is None or not (self.is_running or shutdown_pending):
+        may_miss_startup = is_requested and self.may_be_stopping and not has_harmless_startup(self.slot)
+        if ended is None or not (self.is_running or shutdown_pending or may_miss_startup):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None

@@ -14,6 +14,7 @@ from homelab_autoscaler.claim.sources import (
     SCRIPT,
     has_idle_timeout_ended,
 )
+from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.boot import has_come_on
 from homelab_autoscaler.lifecycle.manual_power_on import kept_on_until
@@ -81,18 +82,15 @@ def _has_forced_boot_ended(inputs: RequestInput, forced_at: datetime) -> bool:
 
 
 def _was_on_before_power_cut(snapshot: SlotSnapshot) -> bool:
-    """Return whether the pool has resumed after a power cut, and the machine has not been ready since."""
-    ups, last = snapshot.group.status.ups if snapshot.group else None, snapshot.slot.status.last_claim
-    if ups is None or ups.resumed_at is None:
-        return False
-    if claim := snapshot.owning_claim:
-        if claim.status.ready_at and claim.status.reason is not Reason.UPS_SHED:
-            ended_at = claim.metadata.deletion_timestamp or claim.status.finished_at
-            return ended_at is not None and ended_at < ups.resumed_at
-    if last is None:
-        return False
-    is_retry = last.last_failure_at is not None and last.call in {ADOPTION.call, POWER_TEST.call}
-    return is_retry or (last.scaled_down_at or last.finished_at or ups.resumed_at) < ups.resumed_at
+    """Return whether a power cut has ended the machine's claim, and the machine has not been ready since."""
+    claim, last = snapshot.owning_claim, snapshot.slot.status.last_claim
+    if claim is not None and claim.status.ready_at:
+        return Reason.UPS_SHED in {claim.status.reason, end_reason(claim)}
+    ups = snapshot.group.status.ups if snapshot.group else None
+    is_retry = (
+        ups and ups.resumed_at and last and last.last_failure_at and last.call in {ADOPTION.call, POWER_TEST.call}
+    )
+    return bool(is_retry) or (last is not None and last.reason is Reason.UPS_SHED)
 
 
 def power_test_requests(inputs: RequestInput) -> Iterator[MachineRequest]:

@@ -165,9 +165,15 @@ class _CacheEntry:
 
 
 class ScheduleStateCache:
-    """An LRU cache of schedule states. An entry is used until it expires or the object changes. Thread-safe."""
+    """An LRU cache of schedule states. An entry is used until it expires or the object changes. Thread-safe.
+
+    Attributes:
+        confirmed_answers: By namespace and name, the generation of a ScheduledMachine and the current answer of its
+            schedule provider. The stored answer can be older, for example after a restart.
+    """
 
     def __init__(self) -> None:
+        self.confirmed_answers: dict[tuple[str, str], tuple[int | None, bool | None]] = {}
         self._lock = threading.Lock()
         self._entries: OrderedDict[str, _CacheEntry] = OrderedDict()
 

@@ -111,6 +111,7 @@ class ScheduledMachineReconciler:
         scheduled_machine = self._deps.cached.schedules.get(request.name, request.namespace)
         if scheduled_machine is None or not scheduled_machine.spec.schedule.is_reference:
             self._resolver.forget(request)
+            self._states.confirmed_answers.pop((request.namespace, request.name), None)
         if scheduled_machine is None:
             return Result()
         now = self._deps.clock.now()
@@ -150,6 +151,8 @@ class ScheduledMachineReconciler:
         # Resolving may wait for a new watch, so observe the machine afterwards.
         is_resolvable = schedule.is_reference and not validate_reference(schedule)
         answer = spot_schedule_status(machine, self._resolver.resolve(machine, now), now) if is_resolvable else None
+        if answer is not None and answer.reason != MachineReason.PROVIDER_OUTDATED:
+            self._states.confirmed_answers[machine.namespace, machine.name] = machine.metadata.generation, answer.active
         observed = backend.observe(machine, now)
         state = self._states.get(machine.with_spot_schedule(answer), now)
         return build_schedule_snapshot(machine, state, observed, now, answer)

@@ -46,6 +46,7 @@ from homelab_autoscaler.schedule.backend.base import (
 )
 from homelab_autoscaler.schedule.slot_schedule import has_grace_period, is_started, outlasts_window
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
+from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 if TYPE_CHECKING:
@@ -163,14 +164,16 @@ def window_requests(states: ScheduleStateCache, inputs: RequestInput) -> Iterato
         return
     state, answer = states.get(schedule, now), schedule.status.spot_schedule
     decided = build_schedule_snapshot(schedule, state, _observe(schedule, snapshot, inputs.operator), now, answer)
-    # The stored answer may be that of another schedule provider until the schedule controller has seen the spec.
-    is_outdated = answer is not None and schedule.status.observed_generation != schedule.metadata.generation
-    may_start = not (state.blocking_error or is_outdated or decided.must_wait_for_answer)
+    confirmed = states.confirmed_answers.get((schedule.namespace, schedule.name))
+    is_unconfirmed = answer is not None and confirmed != (schedule.metadata.generation, answer.active)
+    # An outdated answer neither starts a machine nor ends its grace period.
+    is_outdated = decided.must_wait_for_answer or (is_unconfirmed and state.enabled and state.override is None)
     is_unknown = state.enabled and (state.calendar is None or state.awaits_first_answer)
-    if decided.in_grace_period:
+    if decided.in_grace_period or (is_outdated and decided.rule.action is ScheduleAction.REMOVE_AFTER_GRACE_PERIOD):
         yield MachineRequest(SCHEDULE, "grace period", decided.timestamps.grace_ends_at, wakes=False, is_polled=True)
-    elif state.is_open and schedule.spec.mode is not Mode.ON_DEMAND and (claim or may_start):
-        yield MachineRequest(SCHEDULE, until=state.change.at if state.change else None)
+    elif state.is_open and schedule.spec.mode is not Mode.ON_DEMAND and (claim or not state.blocking_error):
+        until = state.change.at if state.change else None
+        yield MachineRequest(SCHEDULE, until=until, wakes=bool(claim) or not is_outdated, is_polled=is_outdated)
     elif is_unknown and claim and is_started(claim) and SCHEDULE in current_sources(claim):
         yield MachineRequest(SCHEDULE, end="until the schedule can be evaluated")
 

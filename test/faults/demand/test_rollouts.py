@@ -245,7 +245,7 @@ def test_rollout_that_ends_on_a_reclaimed_machine_does_not_claim_it_again(cluste
 
 
 @pytest.mark.exhaustive
-def test_handover_during_the_boot_is_not_reported_as_a_failure(cluster):
+def test_window_that_opens_during_the_boot_is_not_reported_as_a_failure(cluster):
     agent = sleeping_pool(cluster)
     agent.set_image("v2")
     cluster.run(8)

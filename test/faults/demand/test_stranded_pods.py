@@ -19,7 +19,8 @@ def boot(cluster, **behaviour):
 
 
 def shut_down(cluster, *, force=False):
-    claims.release(Actor(cluster.client, cluster.clock), cluster.slot(), force=force)
+    actor = Actor(cluster.client, cluster.clock)
+    claims.keep_off(actor, cluster.slot(), None, force=True) if force else claims.release(actor, cluster.slot())
     cluster.until("the Job", lambda: any("shutdown" in job.name and job.succeeded for job in cluster.jobs()))
 
 

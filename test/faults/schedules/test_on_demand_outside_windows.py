@@ -45,7 +45,7 @@ def test_woken_machine_passes_through_a_window_without_a_cordon_or_power_cycle(c
     define(cluster)
     create_pod(cluster)
     cluster.advance_to("09:02")
-    assert requested(cluster) == [Call.WAKE_ON_DEMAND]
+    assert requested(cluster) == [Call.SCHEDULE, Call.WAKE_ON_DEMAND]
     since = len(cluster.writes())
     if is_idle_in_window:
         delete_pod(cluster)

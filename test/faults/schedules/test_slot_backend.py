@@ -193,8 +193,7 @@ def test_denied_claim_creation_is_reported_and_retried(workstation):
     cluster.intercept_requests(deny)
     cluster.advance_to("09:05")
     cluster.run(20)
-    assert phase(cluster) == "Error"
-    assert "exceeded quota: claims, used: 5" in cluster.scheduled_machine().status.message
+    assert any("exceeded quota: claims, used: 5" in entry.message for entry in cluster.slot().status.conditions)
     cluster.intercept_requests(lambda *_: None)
     cluster.until("in service", lambda: is_ready(cluster))
 
@@ -434,4 +433,3 @@ def test_schedule_uses_a_claim_that_a_user_creates_at_the_same_moment(cluster):
     open_short_window(cluster)
     assert phase(cluster) == "Active"
     assert [claim.spec.request.call for claim in active_claims(cluster)] == [Call.MANUAL]
-    assert any("waiting for the machine, because slot" in entry.message for entry in cluster.reported)

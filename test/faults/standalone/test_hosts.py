@@ -13,8 +13,8 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
+from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.claims import release
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.freeze import Freeze
@@ -165,7 +165,7 @@ def test_pod_gets_another_machine_if_host_cannot_start(cluster, kind, obstacle, 
 
 def override(cluster, how):
     if how == "force":
-        release(Actor(cluster.client, cluster.clock), cluster.slot("host"), force=True)
+        claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot("host"), None, force=True)
     elif how == "kill switch":
         cluster.apply_schedule(slot="host", killSwitch=True)
     elif how == "keep-off":
@@ -477,12 +477,12 @@ def test_host_stays_on_for_guest_when_its_own_claim_expires(cluster, kind):
 def test_guest_that_starts_with_its_host_is_used_without_delay(cluster, kind):
     add_host(cluster, kind)
     add_guest(cluster)
-    claim = cluster.create_claim(call=Call.MANUAL)
+    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     OBSTACLES["frozen"](cluster)
     cluster.press_power_button("host")
     cluster.run(62)
     cluster.press_power_button()
-    wait(cluster, lambda: cluster.phase(claim) == "ready", within=90)
+    wait(cluster, lambda: cluster.slot().status.phase == "ready", within=90)
 
 
 @pytest.mark.exhaustive

@@ -98,7 +98,8 @@ def test_film_keeps_machine_on_after_its_power_button(cluster, interval):
 
 
 def test_release_without_a_baseline_waits_two_minutes_and_can_be_taken_back(cluster):
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    release(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(100)
     assert waiting(cluster).startswith("measuring")
     assert not ActivityRecord.read(cluster.slot()).recently_used
@@ -116,7 +117,8 @@ def test_release_without_a_baseline_waits_two_minutes_and_can_be_taken_back(clus
 @exhaustive
 def test_shutdown_job_that_finds_no_baseline_sends_nothing_until_it_has_one(cluster):
     counters = cluster.scripts.counters["m"]
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    release(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.until("the second check", lambda: sum(map(len, counters.samples.values())) == 2, 200, step=0.2)
     counters.samples.clear()
     cluster.run(110)
@@ -139,7 +141,8 @@ def test_power_cut_ignores_the_load_that_has_kept_a_host_on(cluster):
     cluster.apply_group(ups=UPS_SPEC)
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
     cluster.scripts.counters["m"].busy_until = math.inf
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    release(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(60)
     assert "in use: the network sends" in waiting(cluster)
     cluster.ups.report(LOW_BATTERY)

@@ -12,6 +12,7 @@ from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.claims import release
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -114,7 +115,7 @@ def test_mount_blocks_keep_off_and_drain_timeout_but_not_force(cluster, is_claim
     cluster.until("blocked", lambda: waiting_reason(cluster) == "Mounted", within=900, step=10)
     cluster.run(100)
     assert cluster.power() == "up"
-    release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.until("off", lambda: "off" in cluster.commands(), within=30)
 
 
@@ -126,7 +127,8 @@ def test_excluded_namespace_wakes_nothing_and_only_its_mount_keeps_machine_on(cl
     add_pod(cluster, need)
     cluster.run(5)
     assert not cluster.claims()
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    release(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(300)
     assert cluster.power() == power
 
@@ -201,7 +203,8 @@ def test_pod_gets_machine_that_has_no_current_claim(cluster, state):
         cluster.press_power_button()
         cluster.run(90)
     else:
-        cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+        cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+        release(Actor(cluster.client, cluster.clock), cluster.slot())
         cluster.until("sent", lambda: state == "released" or "off" in cluster.commands())
     add_pod(cluster, naming("lab/m"))
     cluster.run(200)
@@ -365,7 +368,7 @@ def test_forced_shutdown_of_a_host_waits_for_a_later_mount(cluster):
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.scripts.use["m"].program = "guest 100 is running"
-    release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.run(60)
     add_pod(cluster)
     cluster.scripts.use["m"].program = ""
@@ -413,7 +416,7 @@ def test_mount_counts_after_the_claim_of_a_hung_node_has_ended(cluster, claim_en
     cluster.set_behaviour("w", kubelet_hung=True)
     if claim_end == "deleted":
         cluster.run(60)
-        cluster.delete_claim(claim, "Unclaimed")
+        release(Actor(cluster.client, cluster.clock), cluster.slot(claim.slot_name))
     cluster.run(850)
     cluster.restart()
     cluster.run(200)
@@ -457,7 +460,7 @@ def test_mount_of_a_node_that_lost_power_wakes_nothing(cluster):
     start_pod_on_worker(cluster)
     cluster.simulated_machine("w").cut_power()
     cluster.run(1100)
-    release(Actor(cluster.client, cluster.clock), cluster.slot(), force=True)
+    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.run(600)
     assert cluster.commands() == ["on", "off"]
     assert "its node node-w has no heartbeat" in pod_events(cluster)[-1]
@@ -479,7 +482,7 @@ def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_its_node(cluster, n
     claim = start_pod_on_worker(cluster, nodeObjects=node_objects)
     agent = DaemonSet(cluster, **MOUNT, **ON_WORKER)
     cluster.run(5)
-    cluster.delete_claim(claim, "Unclaimed")
+    release(Actor(cluster.client, cluster.clock), cluster.slot(claim.slot_name))
     wait_for(cluster, "Off", within=600)
     assert cluster.power("w") == "off"
     assert node_objects == "Delete" or agent.pods()["node-w"]["status"]["phase"] == "Running"
@@ -495,7 +498,7 @@ def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_a_control_plane_nod
     labels = {"node-role.kubernetes.io/control-plane": ""}
     cluster.client.patch(CoreNode, "node-w", None, MergePatch({"metadata": {"labels": labels}}))
     cluster.run(5)
-    cluster.delete_claim(claim, "Unclaimed")
+    release(Actor(cluster.client, cluster.clock), cluster.slot(claim.slot_name))
     wait_for(cluster, "Off", within=600)
     assert (cluster.power("w"), agent.pods()["node-w"]["status"]["phase"]) == ("off", "Running")
 

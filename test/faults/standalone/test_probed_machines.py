@@ -39,7 +39,7 @@ def test_claim_powers_machine_on_and_off_without_touching_pending_pods(cluster):
     for _ in range(2):
         claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
         assert (cluster.power(), cluster.slot().status.phase) == ("up", "ready")
-        cluster.delete_claim(claim, "Unclaimed")
+        cluster.delete_claim(claim)
         wait_for_status(cluster, "Off")
     assert cluster.commands() == ["on", "off"] * 2
     assert not cluster.claims()
@@ -116,7 +116,7 @@ def test_machine_that_falls_asleep_is_woken_until_its_claim_expires(cluster):
     wait_for_status(cluster, "Ready")
     cluster.press_power_button()
     cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=900)
-    assert {entry.spec.expires_at for entry in cluster.claims()} == {claim.spec.expires_at}
+    assert [entry.until for entry in cluster.slot().status.requests] == [claim.spec.expires_at]
     cluster.advance_to("09:25")
     cluster.press_power_button()
     cluster.run(1800)
@@ -174,7 +174,7 @@ def test_machine_without_check_or_shutdown_stays_on_and_blocks_no_deletion(clust
 
 def test_user_powers_off_machine_without_check(cluster):
     cluster.add_standalone_machine(slot=NO_CHECK)
-    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL), "Unclaimed")
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL))
     wait_for_status(cluster, "Off")
 
 

@@ -38,4 +38,4 @@ def boots(cluster, machine="m"):
 
 
 def sources(cluster):
-    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine]
+    return [entry.source for claim in cluster.claims() if claim.wants_machine for entry in claim.status.requests]
