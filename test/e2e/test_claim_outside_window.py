@@ -11,7 +11,7 @@ from homelab_autoscaler.util.local_time import format_local
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
-def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandbox):
+def test_claim_outside_window_is_allowed_unless_the_kill_switch_is_on(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
     opens = datetime.now(UTC).replace(hour=9, minute=0) + timedelta(days=3)
@@ -25,19 +25,13 @@ def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandb
     lab.apply(office)
 
     closed = f'schedule "office" is outside its window; the next window opens {format_local(opens)}'
-    rejected = lab.cli("claim", "rack-1", check=False)
-    assert rejected.returncode == 1
-    assert f"cannot claim rack-1: {closed}. Use --force to claim it anyway." in rejected.stderr
     explained = " ".join(lab.cli("explain", "rack-1", "-v").stdout.split())
     assert f"Schedule: {closed}" in explained
-    assert "homelab-autoscaler claim rack-1 --force" in explained
 
-    assert "created" in lab.cli("claim", "rack-1", "--force").stdout
-    (claim,) = lab.get("nodeclaims")
-    assert claim["metadata"]["annotations"]["5spot.finos.org/outside-window"] == "true"
+    assert "is claimed until" in lab.cli("claim", "rack-1").stdout
     lab.cli("unclaim", "rack-1")
 
     lab.apply({**office, "spec": {**office["spec"], "killSwitch": True}})
-    killed = lab.cli("claim", "rack-1", "--force", check=False)
+    killed = lab.cli("claim", "rack-1", check=False)
     assert killed.returncode == 1
     assert 'cannot claim rack-1: the kill switch of schedule "office" is on' in killed.stderr

@@ -34,12 +34,12 @@ def causes(decision):
     return {cause.path: cause.message for cause in decision.causes}
 
 
-def test_second_active_claim_is_denied_with_the_command_that_shows_the_first(make):
+def test_second_active_claim_is_denied_with_the_command_that_joins_the_first(make):
     decision = claim_admission(make, make.claim("worker-01-7f4b9c", phase="booting"))(review(make.claim("second")))
     assert not decision.allowed
     assert causes(decision)["spec.slotRef"] == (
-        'Forbidden: slot "worker-01" already has an active NodeClaim. A slot can have only one, so use that claim or '
-        "delete it first. Run `homelab-autoscaler explain worker-01` to see it"
+        'Forbidden: slot "worker-01" already has an active NodeClaim. A slot can have only one. To add your request '
+        "to that claim, run `homelab-autoscaler claim worker-01`"
     )
 
 

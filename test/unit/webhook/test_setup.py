@@ -134,7 +134,7 @@ def test_unreadable_requests_are_rejected_unless_they_are_already_stored(make, v
     slot = make.slot(metadata={"annotations": {StoredRequests.annotation: value}}).to_json()
     judge, request = judges(EmptyCacheManager())[PATH_SLOTS], create_request(slot)
     (cause,) = judge(request).causes
-    assert (StoredRequests.annotation in str(cause), "remove the annotation" in str(cause)) == (True, True)
+    assert (StoredRequests.annotation in str(cause), "use the commands" in str(cause)) == (True, True)
     assert judge(replace(request, operation="UPDATE", old_object=slot)).allowed
 
 
