@@ -60,7 +60,7 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
         home.send(server, "keep-off", "OFF", "is no longer kept off")
 
         home.until_state(desk, status="Ready", keep_on="OFF")
-        home.send(desk, "keep-on", "OFF", "requested by")
+        home.send(desk, "keep-on", "OFF", "nothing to change")
         home.send(desk, "reclaim", "ON", "reclaimed")
         pool.until("the schedule is disabled", lambda: not is_enabled())
         home.send(desk, "reclaim", "OFF", "returned")
