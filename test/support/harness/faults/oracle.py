@@ -30,7 +30,7 @@ _IGNORED_PATHS = tuple(
         r".*metadata\.(resourceVersion|generation|managedFields.*|uid|creationTimestamp|selfLink)",
         r".*\.observedGeneration",
         # Random.
-        r"claim .*request-id",
+        r"claim .*create-id",
         # Messages may contain durations and counts.
         r".*\.message",
         # The history depends on which intermediate states a reconcile happened to see.
