@@ -222,7 +222,6 @@ class Usage:
             problem = "was still protected by Longhorn's PodDisruptionBudget"
             fix = "in Longhorn, disable scheduling on this node and evict its replicas"
         reason = f"{problem} in the last drain, so the next attempt is at {format_time(record.retry_at)}"
-        fix += f". To try again now, run `homelab-autoscaler unclaim {slot.name}`"
         return BlockingPod(pod, reason, fix, is_misconfigured=True)
 
     def _releases_before(self, slot: Node) -> list[MovedPods]:

@@ -54,7 +54,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
         expect(page.locator(".machines tbody a")).to_have_text(list(MACHINES))
         expect(page.locator("#totals b")).to_contain_text(["3", "3", "1", "1", "330 W", "kWh", "kWh"])
         expect(row(page, "rack-1").locator("td")).to_contain_text(
-            ["Ready", "pod ai/ollama-0, 4 pods", "95 W estimated"]
+            ["Ready", "4 pods; requested by pod ai/ollama-0, while it needs the machine", "95 W estimated"]
         )
         expect(row(page, "rack-1").locator("path")).to_have_class(
             ["Off", "Ready", "ScalingDown", "PoweringOff", "Booting", "Ready"]
@@ -72,6 +72,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
             expect(page.locator(f"#{part}:visible")).to_contain_text(text)
         row(page, "rack-1").get_by_role("link").click()
         expected = {
+            "requests": "pod ai/ollama-0, while it needs the machine",
             "details": "Rule",
             "boots": "after 90 s",
             "jobs": "the BMC reports power on",

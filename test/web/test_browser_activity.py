@@ -50,10 +50,6 @@ def test_machine_in_use_shows_the_reason_as_text_and_how_to_power_it_off(lab, pa
     assert_usable(page)
 
     page.locator("summary").tap()
-    page.get_by_role("link", name="Power off").tap()
-    expect(page.locator("main")).to_contain_text("powered off when it is not in use")
-    page.get_by_role("button", name="Power off").tap()
-    expect(page.get_by_role("heading", level=1)).to_contain_text("KeptOn")
-    page.locator("summary").tap()
     page.get_by_role("link", name="Keep off").tap()
     expect(page.locator("main")).to_contain_text("Pods that are removed")
+    expect(page.locator("main")).to_contain_text("powered off when it is not in use")

@@ -127,6 +127,8 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
     """Return one or two sentences about what the machine is doing, and why."""
     claim, reclaim = snapshot.owning_claim, snapshot.reclaim
     requested = f"{describe_requester(claim)} requested it" if claim else ""
+    if claim and claim.status.requests and not snapshot.slot.status.requests:  # For example, during a freeze.
+        requested = "its claim has not been released yet"
     unclaimed = _why_unclaimed(snapshot)
     blocker = sentence(blocking_message(snapshot, settings))
     is_on = snapshot.power is PowerState.ON

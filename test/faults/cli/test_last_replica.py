@@ -29,20 +29,17 @@ def wait_until_drain_is_given_up(cluster):
 
 
 @pytest.mark.parametrize("drain", [{}, {"onTimeout": "Force", "timeout": "10s"}])
-def test_unclaim_tries_again_at_once_and_succeeds_only_after_the_replica_has_moved(cluster, cli, longhorn, drain):
+def test_explain_names_the_next_attempt_which_succeeds_after_the_replica_has_moved(cluster, cli, longhorn, drain):
     cluster.apply_group(drain=drain)
     wait_until_drain_is_given_up(cluster)
     text = cli("explain", "m")
-    assert "To try again now, run `homelab-autoscaler unclaim m`" in text
-    assert ("although it is needed, which can lose data" in text) == bool(drain)
+    assert "the next attempt is at" in text
+    assert ("power it off, which can lose data" in text) == bool(drain)
     messages = [entry.message for obj in (cluster.slot(), *cluster.claims()) for entry in obj.status.conditions]
     assert min(re.findall(r"\d{4}-\S+Z", " ".join([text, *messages]))) > format_time(cluster.time.now())
-    cli("unclaim", "m")
-    wait_until_drain_is_given_up(cluster)
     assert cluster.commands() == ["on"]
     longhorn.nodes_with_last_replica.clear()
-    assert "will be drained and powered off" in cli("unclaim", "m")
-    cluster.until("off", lambda: cluster.power() == "off", within=60)
+    cluster.until("off", lambda: cluster.power() == "off", within=2 * 3600, step=60)
 
 
 @pytest.mark.usefixtures("longhorn")

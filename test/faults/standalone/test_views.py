@@ -200,7 +200,7 @@ STATES = {
         ["break service", "claim once", 700, "keep-off m --wait"],
         ["output: .* m is off"],
     ),
-    "frozen": (CHECKED, [ON, "freeze pool --for 1h", "unclaim m", 5], ["KeptOn On", "The freeze ends"]),
+    "frozen": (CHECKED, [ON, "freeze pool --for 1h", "unclaim m", 5], ["has not been released yet", "The freeze ends"]),
     "power cut": (NO_CHECK, ["add UPS", ON, "cut power", 100], ["is off because .* power cut"]),
     "reclaimed": (CHECKED, [ON, "reclaim m --yes --wait"], ["output: .* m is reclaimed", "running=True"]),
     "returned": (CHECKED, [ON, "reclaim m --yes --wait", "return m --wait"], ["back in its pool"]),
