@@ -70,7 +70,7 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
         assert sshd.commands() == bmc.commands() == []
     assert {lab.cluster.client.get(Node, name, POOLS_NAMESPACE).status.phase for name in (mini, server)} == {"ready"}
     assert lab.cluster.kubectl("apply", "-f", str(lab.file)).stderr == ""
-    assert lab.claim_sources() == {mini: "Manual", server: "Manual"}
+    assert lab.claim_sources() == {mini: "PowerTest", server: "PowerTest"}
 
 
 @pytest.mark.exhaustive
@@ -85,7 +85,7 @@ def test_only_machines_that_pass_the_offered_power_test_stop_waiting(lab):
     lab.init_in_terminal(select, ("Apply", ""), (f"Test {tested} now", "y"), decline, flags=[NO_CHECK])
     screen = lab.init_in_terminal(select, decline, flags=[NO_CHECK])
 
-    assert lab.claim_sources() == {tested: "Adopt", declined: "Manual"}
+    assert lab.claim_sources() == {tested: "Adopt", declined: "PowerTest"}
     assert re.findall(r"power test (\S+) --yes", screen) == [declined]
 
 
@@ -561,7 +561,7 @@ def test_standalone_machine_is_written_for_git_then_applied_and_kept_on(lab):
         assert re.search(f"(PASS|WARN)  {nas}: .*logged in", later)
         assert not re.search(r"(?i)\b(node|drain|kubelet)", (first + later).replace(block, ""))
         assert f"already has the slot {nas}" in lab.init("other", address, code=2).stderr
-        assert (lab.file.read_text(), lab.claim_sources(), sshd.commands()) == (written, {nas: "Manual"}, [])
+        assert (lab.file.read_text(), lab.claim_sources(), sshd.commands()) == (written, {nas: "PowerTest"}, [])
 
 
 @pytest.mark.exhaustive
@@ -580,7 +580,7 @@ def test_dialogue_adds_a_machine_that_is_only_woken(lab):
         )
     assert "first suspend it" in screen
     assert lab.slots_in_file()[name]["power"].keys() == {"startup"}
-    assert "Manual" not in lab.claim_sources().values()
+    assert "PowerTest" not in lab.claim_sources().values()
     assert re.search(f"(?s){name} +127.0.81.2 +already in pool.*{node} .* yes", lab.init(code=2).stdout)
     assert "needs a shutdown" in lab.init(node, "--power=wol+none", code=2).stderr
 

@@ -237,4 +237,4 @@ def test_machine_that_boots_during_the_dialogue_waits_for_its_power_test(lab):
         ("Apply", lambda _: set_power(True)), ("Test again", "n"), flags=[name, NO_CHECK, "--timeout=30s"], code=1
     )
 
-    assert lab.claim_sources() == {name: "Manual"}
+    assert lab.claim_sources() == {name: "PowerTest"}

@@ -44,8 +44,8 @@ def test_second_active_claim_is_rejected_with_documented_message(installed, pool
     error = api_error(lambda: create_claim(user_client, "second", slot))
     assert error.message == (
         f'admission webhook "nodeclaim-v2alpha1.kb.io" denied the request: spec.slotRef: Forbidden: slot "{slot}" '
-        "already has an active NodeClaim. A slot can have only one, so use that claim or delete it first. Run "
-        f"`homelab-autoscaler explain {slot}` to see it"
+        "already has an active NodeClaim. A slot can have only one. To add your request to that claim, run "
+        f"`homelab-autoscaler claim {slot}`"
     )
     result = installed.kubectl(
         "create", "-f", "-", user="person", check=False, stdin=str(claim_body("second", slot)).replace("'", '"')

@@ -10,7 +10,7 @@ from devices.talos import TalosMachine
 from terminal import run_in_terminal
 
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
 COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli", "init"]
@@ -76,8 +76,10 @@ class Lab:
         return next(body["spec"] for body in yaml.safe_load_all(self.file.read_text()) if body["kind"] == "Group")
 
     def claim_sources(self):
-        claims = self.cluster.client.list(NodeClaim, POOLS_NAMESPACE).items
-        return {c.slot_name: c.spec.request.call for c in claims if c.wants_machine and self.pool in c.slot_name}
+        """Return the source of the first request of each machine that has a claim."""
+        slots = self.cluster.client.list(Node, POOLS_NAMESPACE).items
+        claimed = (slot for slot in slots if slot.status.claim and self.pool in slot.name)
+        return {slot.name: slot.status.requests[0].source for slot in claimed if slot.status.requests}
 
     def names(self, kind):
         return {obj.name for obj in self.cluster.client.list(kind, POOLS_NAMESPACE).items if self.pool in obj.name}
