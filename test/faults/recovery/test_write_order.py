@@ -162,7 +162,7 @@ def test_claim_emits_one_detailed_event_per_transition(claim_lifecycle):
     assert created == "machine m was claimed by a user"
     assert booting == f"machine m is being powered on, and must be ready by {deadline}"
     assert "after 1m" in ready
-    assert completed.endswith("because Cluster Autoscaler no longer needed the machine")
+    assert completed.endswith("because a user released the machine")
 
 
 def test_attempt_and_last_claim_summary_are_written_once(claim_lifecycle):
