@@ -32,6 +32,7 @@ from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusabl
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
@@ -132,6 +133,8 @@ class Candidates:
         needs_startup = not claim.committed and observed_power(node) is not PowerState.ON
         if needs_startup and (blocker := self._find_blocker(self._view.availability(entry.slot), group)):
             return blocker
+        if needs_startup and reported_host_problem(entry.slot):
+            return _unavailable("depends on a machine that is unavailable")
         if claim.phase is not ClaimPhase.READY:
             return self._why_not_ready_soon(entry, claim, node)
         if observed_power(node) is not PowerState.ON:
