@@ -25,7 +25,7 @@ def find_next_request(inputs: RequestInput) -> MachineRequest | None:
     """Return the request for which the machine gets its next claim instead of a shutdown, or None."""
     snapshot = inputs.snapshot
     # A request that does not wake leaves a machine alone that is down, or that its owner has powered on.
-    # A slot's first boot can be adopted, whoever has powered it on.
+    # A slot's first boot can be adopted, even if its owner has powered it on.
     keeps_on = snapshot.is_running and (snapshot.never_used or not snapshot.is_recorded_as_owners)
     request = next((request for request in inputs.counted if request.wakes or keeps_on), None)
     if request is None or snapshot.identity.wrong_machine_message or _needs_power_cycle(snapshot):
