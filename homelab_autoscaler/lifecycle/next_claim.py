@@ -87,12 +87,13 @@ def _backoff_end(inputs: RequestInput) -> datetime | None:
 def _needs_power_cycle(snapshot: SlotSnapshot) -> bool:
     """Return whether a boot has failed, and a power-off before the next one can work."""
     claim, slot, up_since = snapshot.owning_claim, snapshot.slot, snapshot.observation.since
-    if claim is None or claim.status.reason not in STARTUP_FAILURES or claim.status.started_at is None:
+    if claim is None or claim.status.reason not in STARTUP_FAILURES:
         return False
     if slot.spec.probe is not None or snapshot.is_usable:
         return False  # A failed probe never causes a power-off.
     if snapshot.is_running:
-        return not (up_since and claim.status.finished_at and up_since > claim.status.finished_at)
+        is_later_boot = up_since and claim.status.finished_at and up_since > claim.status.finished_at
+        return claim.status.started_at is not None and not is_later_boot
     return snapshot.has_pending_shutdown and not _shuts_down_only_itself(slot)
 
 

@@ -64,7 +64,7 @@ def test_claim_and_unclaim_wait_for_all_machines(lab):
 
     released = lab.cli("unclaim", "rack-3", "rack-1", "rack-2", "--wait", check=False)
     assert released.returncode == 1
-    assert "rack-3 has no active claim" in released.stderr
+    assert "rack-3 is not claimed" in released.stderr
     assert set(statuses(lab).values()) == {"Off"}
     assert lab.commands("rack-1")[-1] == lab.commands("rack-2")[-1] == "off"
     lab.assert_healthy()

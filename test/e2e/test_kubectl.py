@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime
-
 import pytest
-
-from homelab_autoscaler.util.local_time import format_local
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -14,11 +10,9 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 @pytest.fixture
 def claimed(lab, wait_until):
     """The name of a ready manual claim for rack-1. The machine is powered off after the test."""
-    made = lab.cli("claim", "rack-1").stdout
-    name = made.split('"')[1]
-    lab.until_phase("rack-1", "ready")
-    wait_until(lambda: lab.get("nodeclaim", name)["status"]["phase"] == "ready")
-    yield name
+    lab.cli("claim", "rack-1", "--wait")
+    (claim,) = lab.get("nodeclaims")
+    yield claim["metadata"]["name"]
     lab.cli("unclaim", "rack-1", check=False)
     lab.until_phase("rack-1", "off")
     wait_until(lambda: not lab.get("nodeclaims"))
@@ -57,28 +51,6 @@ def test_kubectl_status_and_explain_show_state_and_reason(lab, claimed, wait_unt
     assert f"{claimed} is ready, source Manual, attempt 1" in text
     assert "homelab-autoscaler unclaim rack-1" in text
     lab.assert_healthy()
-
-
-@pytest.mark.exhaustive
-def test_claiming_again_keeps_the_claim_and_sets_or_removes_its_expiry(lab, claimed):
-    assert f'nodeclaim "{claimed}" unchanged' in lab.cli("claim", "rack-1").stdout
-
-    output = lab.cli("claim", "rack-1", "--for", "2h").stdout
-    assert f'nodeclaim "{claimed}" updated; expires ' in output
-    assert "in 2h" in output
-    expires_at = lab.get("nodeclaim", claimed)["spec"]["expiresAt"]
-    assert expires_at in lab.kubectl("get", "nodeclaims").stdout
-    status = " ".join(lab.cli("status").stdout.split())
-    assert f"requested by a user until {format_local(datetime.fromisoformat(expires_at))}" in status
-    rejected = lab.cli("claim", "rack-1", "--for", "2h", "--until", "18:00", check=False)
-    assert rejected.returncode == 2
-    assert "cannot be used together" in rejected.stderr
-
-    lab.cli("claim", "rack-1", "--wait")
-    assert "expiresAt" in lab.get("nodeclaim", claimed)["spec"]
-
-    assert "lasts until it is released" in lab.cli("claim", "rack-1").stdout
-    assert "expiresAt" not in lab.get("nodeclaim", claimed)["spec"]
 
 
 @pytest.mark.exhaustive

@@ -170,10 +170,10 @@ def test_report_ends_after_owner_has_shut_down_other_system(cluster, resolution)
 @pytest.mark.slow
 def test_unclaim_reports_that_power_off_needs_the_kubelet(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
-    claim = cluster.claim_and_wait_until_ready()
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     reboot(cluster, with_kubelet=False)
     cluster.run(60)
-    (message,) = claims.release(Actor(cluster.client, cluster.clock), claim).messages
+    (message,) = claims.release(Actor(cluster.client, cluster.clock), cluster.slot()).messages
     assert "only if its kubelet is running" in message
 
 

@@ -15,6 +15,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -139,7 +140,7 @@ def kill_switch_during_drain(cluster, claim):
 def force_during_drain(cluster, claim):
     cluster.apply_schedule(nodeDrainTimeout="5s")
     start_blocked_drain(cluster, claim)
-    cluster.annotate(claim, {names.ANNOTATION_FORCE_DRAIN: "true"})
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off(forced_at=cluster.clock.now())).to_annotation())
 
 
 @pytest.mark.exhaustive

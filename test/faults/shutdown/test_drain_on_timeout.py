@@ -7,7 +7,6 @@ from typer.testing import CliRunner
 from virtual.cluster import NAMESPACE
 from virtual.queries import job_commands
 
-from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.cli.cluster import Cluster
@@ -132,14 +131,6 @@ def test_unclaim_with_force_does_not_wait_for_the_timeout(cluster, unclaim):
     unclaim("--force")
     wait_for_power_off(cluster)
     assert_pod_was_removed(cluster)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("value", ["", "m-shutdown-0"])
-def test_force_annotation_of_another_shutdown_is_ignored(cluster, value):
-    leave_unclaimed(cluster)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_FORCE_DRAIN: value})
-    assert_stays_on(cluster, 20)
 
 
 @pytest.mark.slow

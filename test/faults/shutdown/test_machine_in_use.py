@@ -88,7 +88,8 @@ def idle_timeout(cluster, slot=REDFISH, **group):
 
 
 def unclaim(cluster, slot=REDFISH, **group):
-    claims.release(user(cluster), boot(cluster, slot, Call.MANUAL, **group))
+    boot(cluster, slot, Call.MANUAL, **group)
+    claims.release(user(cluster), cluster.slot())
 
 
 def power_button(cluster, slot=REDFISH, **group):
@@ -200,7 +201,7 @@ def test_use_that_begins_during_the_drain_stops_the_power_off(cluster, use, slot
     claim = boot(cluster, slot, Call.MANUAL, wakeOnDemand=None, drain={"timeout": "5m", "onTimeout": "Force"})
     cluster.create_pod("db")
     cluster.create_pdb("db", {"app": "db"})
-    claims.release(user(cluster), claim)
+    claims.release(user(cluster), cluster.slot())
     cluster.run(30)
     assert cluster.node().spec.unschedulable
     use.program = RSYNC
@@ -294,10 +295,10 @@ def test_force_does_not_apply_to_the_next_boot(cluster, use, cause, code):
 @each_method
 def test_withdrawn_kill_switch_no_longer_overrides(cluster, use, slot):
     cluster.set_power_script("off", "m", image_missing=True)
-    claim = boot(cluster, slot, Call.MANUAL, wakeOnDemand=None)
+    boot(cluster, slot, Call.MANUAL, wakeOnDemand=None)
     cluster.create_pod("db")
     cluster.create_pdb("db", {"app": "db"})
-    claims.release(user(cluster), claim)
+    claims.release(user(cluster), cluster.slot())
     cluster.run(30)
     use.program = RSYNC
     for is_on in (True, False):

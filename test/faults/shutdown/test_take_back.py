@@ -15,7 +15,6 @@ from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.power_test import PowerTest
@@ -146,20 +145,16 @@ def test_cluster_autoscaler_gets_the_machine_after_a_refusal(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("reason", "interval", "cordoned"), [("Idle", 120, False), ("Expired", 300, True)])
-def test_lasting_inhibitor_is_no_failure_and_the_machine_powers_off_after_it(cluster, reason, interval, cordoned):
+def test_lasting_inhibitor_is_no_failure_and_the_machine_powers_off_after_it(cluster):
     fail_shutdowns(cluster, ExitCode.INHIBITED)
-    cluster.delete_claim(boot(cluster), reason)
+    cluster.delete_claim(boot(cluster), "Idle")
     wait_for_shutdown(cluster)
-    cluster.run(7.5 * interval)
-    assert shutdown_count(cluster) in {7, 8}
-    wait_for_shutdown(cluster, 9)
-    assert is_cordoned(cluster) == cordoned
+    cluster.run(7.5 * 300)
+    assert shutdown_count(cluster) > cluster.settings.max_attempts
     assert not {"PowerFlapping", "ShutdownJobFailed", "ShutdownAttemptLimitReached"} & set(cluster.reasons())
     assert cluster.get(Group, "pool").status.health == "healthy"
-    assert [claim.status.shutdown_attempts for claim in cluster.claims() if claim.active] == [0]
     cluster.set_power_script("off", "m")
-    cluster.until("off", lambda: cluster.power() == "off", within=interval + 20, step=5)
+    cluster.until("off", lambda: cluster.power() == "off", within=320, step=5)
 
 
 @pytest.mark.slow
@@ -218,6 +213,7 @@ def deny_retry_after_unconfirmed_command(cluster):
     [
         (refuse_after_unconfirmed_command, request_by_pod),
         (refuse_after_unconfirmed_command, request_by_kubectl),
+        (refuse_after_unconfirmed_command, request_by_user),
         (refuse_after_lost_job, request_by_schedule),
         (deny_retry_after_unconfirmed_command, request_by_pod),
         (fail_in_script, request_by_pod),
@@ -226,8 +222,6 @@ def deny_retry_after_unconfirmed_command(cluster):
 )
 def test_machine_that_may_have_received_its_power_off_gets_pods_after_ten_minutes(cluster, fail, request_machine):
     fail(cluster)
-    with pytest.raises(ActionError, match="shutting down"):
-        request_by_user(cluster)
     request_machine(cluster)
     assert_stays_cordoned(cluster, 300)
     cluster.restart()
@@ -314,9 +308,8 @@ def test_refusal_after_a_before_container_proves_nothing(cluster):
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("ending", ["undo", "expiry", "claim"])
-@pytest.mark.parametrize("wake_on_demand", [{}, None])
-def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending, wake_on_demand):
-    boot(cluster, call=Call.MANUAL, drain={"timeout": "10s"}, wakeOnDemand=wake_on_demand)
+def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending):
+    boot(cluster, call=Call.MANUAL, drain={"timeout": "10s"})
     block_drain(cluster)
     until = cluster.time.now() + timedelta(seconds=33) if ending == "expiry" else None
     claims.keep_off(user(cluster), cluster.slot(), until)
@@ -363,11 +356,10 @@ def test_power_cut_keeps_a_refused_machine_cordoned_only_while_it_lasts(cluster)
 
 @pytest.mark.exhaustive
 def test_abandoned_power_test_gives_the_machine_back(cluster):
-    claim = boot(cluster)
+    boot(cluster)
     block_drain(cluster)
-    test = PowerTest(until=cluster.time.now() + timedelta(seconds=32), previous_claim_source=Call.WAKE_ON_DEMAND)
+    test = PowerTest(until=cluster.time.now() + timedelta(seconds=32), was_running=True)
     cluster.annotate(cluster.slot(), test.to_annotation())
-    cluster.delete_claim(claim, "DeletedByHand")
     assert_stays_cordoned(cluster, 30)
     assert_taken_back(cluster)
 

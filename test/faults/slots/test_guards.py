@@ -357,14 +357,6 @@ def check_kept_on(cluster, _operation):
     expect_running_machine_to_stay_on(cluster)
 
 
-def check_never_powers_on(cluster, operation):
-    """The claim for a manual power-on does not start a machine that is off."""
-    cluster.add_machine(**FAST)
-    cluster.create_claim(call=Call.MANUAL_POWER_ON)
-    cluster.run(20)
-    assert created_jobs(cluster, operation) == []
-
-
 def check_claim_failed_while_running(cluster, operation):
     """A machine that the startup Job found on is not shut down when the claim fails."""
     restart_with(cluster, job_timeout=20, registration_wait=1)
@@ -652,7 +644,6 @@ SCENARIOS = {
     shutdown_guards.powered_on_by_owner: check_powered_on_by_owner,
     shutdown_guards.kubelet_missing: check_kubelet_missing,
     shutdown_guards.kept_on: check_kept_on,
-    startup_guards.never_powers_on: check_never_powers_on,
     shutdown_guards.claim_failed_while_running: check_claim_failed_while_running,
     shutdown_guards.mass_failure: check_mass_failure,
     shutdown_guards.return_grace: check_return_grace,

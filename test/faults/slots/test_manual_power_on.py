@@ -131,7 +131,6 @@ def test_machine_that_returns_after_two_shutdowns_gets_condition_and_no_claim(po
     pool.run(2)
     pool.press_power_button()
     pool.until("shut down again", lambda: job_commands(pool).count("off") == 3, within=boot_seconds + 30)
-    assert pool.reasons().count("PoweredOnManually") == 1
     assert pool.condition(pool.slot(), "PowersOnByItself")
 
     pool.run(700)

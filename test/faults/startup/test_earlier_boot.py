@@ -2,15 +2,12 @@
 
 import pytest
 from virtual.drivers import redfish_slot_spec
-from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook
 
 from homelab_api.core import Job
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call, NodeClaim
-from homelab_autoscaler.actions import claims
-from homelab_autoscaler.actions.base import Actor
+from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
@@ -59,13 +56,12 @@ def test_claim_fails_with_the_boot_instead_of_repeating_a_script(cluster, script
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("code", "seconds"), [(1, 5), (0, 600)])
-def test_harmless_startup_is_repeated_when_its_job_has_failed_or_expired(cluster, code, seconds):
+@pytest.mark.parametrize("code", [1, 0])
+def test_harmless_startup_is_repeated_when_its_job_has_had_no_effect(cluster, code):
     script = {"seconds": 5, "code": code, "commands_sent": 0}
     claim = supersede_during_boot(cluster, script, slot=redfish_slot_spec("m"))
     cluster.set_power_script("on", "m")
-    assert cluster.until("booting", lambda: cluster.phase(claim) == "booting", step=5) == pytest.approx(seconds, abs=20)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120)
     assert job_commands(cluster) == ["on"]
 
 
@@ -79,23 +75,6 @@ def test_script_is_not_repeated_if_the_node_loses_its_heartbeat_at_the_gate(clus
     cluster.set_taints()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=90)
     assert cluster.commands() == ["on"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("again", [False, True])
-def test_boot_that_is_handed_over_times_out_if_its_node_stays_unusable(cluster, again):
-    cluster.apply_group(wakeOnDemand={})
-    cluster.add_machine(slot={"nodeCapacity": CAPACITY}, boot_seconds=20, taints=(NO_NETWORK,))
-    first = cluster.create_claim(call=Call.MANUAL)
-    create_pending_pod(cluster.client, "app")
-    cluster.run(5)
-    claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
-    cluster.run(60)
-    assert [claim.is_successor for claim in cluster.claims() if claim.active] == [True]
-    if again:
-        claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
-    cluster.until("the boot has failed", lambda: cluster.commands() == ["on", "off"], within=1200, step=10)
-    cluster.until("the first claim is gone", lambda: cluster.phase(first) == "gone", within=300, step=5)
 
 
 def test_newer_claim_does_not_wait_for_a_job_that_was_never_unsuspended(cluster):

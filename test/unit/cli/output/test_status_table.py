@@ -15,6 +15,7 @@ from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
+REQUEST = {"source": "Manual", "requester": "a user", "end": "until it is released", "wakes": True}
 
 
 def slot(phase=None, *, name="rack-1", power="off", spec=None, **status):
@@ -109,11 +110,9 @@ def status_reason(**objects):
             {"slots": (slot("off", lastClaim={"name": "x", "phase": "failed", "reason": "MachineGone"}),)},
             "not claimed; the last claim failed (MachineGone)",
         ),
-        ({"slots": (slot("pending"),), "claims": (claim("pending"),)}, "requested by Cluster Autoscaler"),
-        ({"slots": (slot("pending"),), "claims": (claim(None, call="Manual"),)}, "requested by a user"),
         (
-            {"slots": (slot("pending"),), "claims": (claim(None, call="Manual", expiresAt="2026-01-01T18:30:00Z"),)},
-            "requested by a user until 2026-01-01T18:30:00Z",
+            {"slots": (slot("pending", requests=[REQUEST]),), "claims": (claim("pending"),)},
+            "requested by a user, until it is released",
         ),
         (
             {"slots": (slot("booting"),), "claims": (claim("booting"),), "jobs": (job("startup", suspend=True),)},
@@ -133,12 +132,12 @@ def status_reason(**objects):
         ),
         (
             {
-                "slots": (slot("ready", power="on"),),
+                "slots": (slot("ready", power="on", requests=[REQUEST]),),
                 "claims": (claim("ready"),),
                 "nodes": (core_node(),),
                 "pods": (pod("a"), pod("b", phase="Succeeded"), pod("c", owner="DaemonSet")),
             },
-            "requested by Cluster Autoscaler, 1 pod",
+            "1 pod; requested by a user, until it is released",
         ),
         (
             {"slots": (slot("draining", power="on"),), "nodes": (core_node(),), "pods": (pod("a"), pod("b"))},
@@ -192,4 +191,4 @@ def test_reason_outside_schedule_window_shows_next_opening():
 
 @pytest.mark.parametrize("status", DisplayStatus)
 def test_every_display_status_has_a_reason(status):
-    assert status_reason(slots=(slot("off", displayStatus=status),))
+    assert status_reason(slots=(slot("off", displayStatus=status, requests=[REQUEST]),))
