@@ -10,6 +10,7 @@ from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until,
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
+from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, find_active_test
 
@@ -87,13 +88,13 @@ def _backoff_end(inputs: RequestInput) -> datetime | None:
 def _needs_power_cycle(snapshot: SlotSnapshot) -> bool:
     """Return whether a boot has failed, and a power-off before the next one can work."""
     claim, slot, up_since = snapshot.owning_claim, snapshot.slot, snapshot.observation.since
-    if claim is None or claim.status.reason not in STARTUP_FAILURES:
+    has_failed = claim and (claim.status.reason in STARTUP_FAILURES or was_superseded_during_boot(claim))
+    if claim is None or not has_failed or claim.status.started_at is None:
         return False
     if slot.spec.probe is not None or snapshot.is_usable:
         return False  # A failed probe never causes a power-off.
     if snapshot.is_running:
-        is_later_boot = up_since and claim.status.finished_at and up_since > claim.status.finished_at
-        return claim.status.started_at is not None and not is_later_boot
+        return not (up_since and claim.status.finished_at and up_since > claim.status.finished_at)
     return snapshot.has_pending_shutdown and not _shuts_down_only_itself(slot)
 
 

@@ -10,7 +10,7 @@ from virtual.queries import is_off_and_idle, job_commands
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.errors import CommandError
@@ -94,7 +94,7 @@ def test_interrupted_command_restores_machine_without_waiting_for_expiry(adopted
 def test_operator_restores_power_state_when_cli_loses_connection(cluster, initial_power):
     cluster.add_machine()
     if initial_power == "on":
-        cluster.claim_and_wait_until_ready()
+        cluster.claim_and_wait_until_ready(call=Call.MANUAL)
 
     def cut_off(*_):
         raise ConnectionAbortedError
