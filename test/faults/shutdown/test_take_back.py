@@ -401,6 +401,7 @@ def test_override_goes_on_without_the_replacement_which_wakes_no_machine(cluster
     assert web_pod_count(cluster) == 2
     cluster.apply_schedule(killSwitch=False)
     cluster.ups.report(MAINS)
+    claims.undo_keep_off(user(cluster), cluster.slot())
     cluster.run(900)
     assert (web_pod_count(cluster), cluster.commands()) == (3, ["on", "off"])
     request_by_pod(cluster)
