@@ -203,7 +203,7 @@ def _find_exceeded_startup_limit(
     if snapshot.take_back.awaits_delayed_stop(snapshot.node, snapshot.now, deps.settings):
         message = "the power device may still carry out the last shutdown. Claim the machine again when it is off"
         return Failure(Reason.DEADLINE_EXCEEDED, message)
-    if found_machine_running(snapshot):
+    if found_machine_running(snapshot) or snapshot.is_shed:
         return None
     if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:
         message = (

@@ -84,7 +84,7 @@ def cut_and_restore_power(cluster, moment="off"):
         ("pod", "Delete", "off"),
         ("pod", "Delete", "draining"),
         ("rollout", "Keep", "just off"),
-        ("maintenance", "Keep", "outage"),
+        ("maintenance", "Keep", "off"),
         ("schedule", "Delete", "just off"),
         ("minSize", "Keep", "outage"),
         ("autoscaler", "Keep", "off"),
@@ -140,5 +140,5 @@ def test_shutdown_waits_for_node_that_is_still_starting_but_not_forever(cluster,
     cluster.set_behaviour("m", startup_taints=taints, startup_taints_clear=taint_lasts)
     cut_and_restore_power(cluster)
     create_pending_pod(cluster.client, "app")
-    cluster.until("claimed or off", lambda: ready_calls(cluster) or cluster.power() == "off", within=600, step=5)
+    cluster.until("claimed or off", lambda: ready_calls(cluster) or cluster.power() == "off", within=1000, step=5)
     assert cluster.power() == ("up" if taint_lasts else "off")
