@@ -95,7 +95,7 @@ def test_machine_is_claimed_until_a_local_time_and_released(sign_in, homelab, ma
     assert round((end - datetime.now(end.tzinfo)) / timedelta(hours=1)) == 2
     until.press("Enter")
     shown = f"{end.hour}:{end:%M}" if has_javascript else f"{end.astimezone(UTC):%H:%M} UTC"
-    expect(notice.locator("time")).to_contain_text(shown)
+    expect(notice.locator("time").first).to_contain_text(shown)
     expect(notice.locator(".card")).to_be_focused()
     assert homelab.stored(machine).on.until == end
     notice.get_by_role("link", name="Close").tap()

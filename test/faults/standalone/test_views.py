@@ -177,7 +177,11 @@ STATES = {
     ),
     "no check, released": (NO_CHECK, [ON, "unclaim m", 60], ["output: .* will be left on", "running=True"]),
     "kept off": (NO_CHECK, [*EXPIRED, "keep-off m --wait"], ["output: .* m is off", "off because it is kept off"]),
-    "wake-only, claimed": (WAKE_ONLY, ["claim m --for 1h --wait"], ["left on, because .* no shutdown", "menu: Release"]),
+    "wake-only, claimed": (
+        WAKE_ONLY,
+        ["claim m --for 1h --wait"],
+        ["left on, because .* no shutdown", "menu: Release"],
+    ),
     "wake-only": (
         WAKE_ONLY,
         [ON, "unclaim m", 10],
