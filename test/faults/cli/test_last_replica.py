@@ -29,17 +29,18 @@ def wait_until_drain_is_given_up(cluster):
 
 
 @pytest.mark.parametrize("drain", [{}, {"onTimeout": "Force", "timeout": "10s"}])
-def test_explain_names_the_next_attempt_which_succeeds_after_the_replica_has_moved(cluster, cli, longhorn, drain):
+def test_explain_names_the_command_that_powers_off_after_the_replica_has_moved(cluster, cli, longhorn, drain):
     cluster.apply_group(drain=drain)
     wait_until_drain_is_given_up(cluster)
     text = cli("explain", "m")
-    assert "the next attempt is at" in text
+    assert "Once that is solved, `homelab-autoscaler keep-off m --for 10m`" in text
     assert ("power it off, which can lose data" in text) == bool(drain)
     messages = [entry.message for obj in (cluster.slot(), *cluster.claims()) for entry in obj.status.conditions]
     assert min(re.findall(r"\d{4}-\S+Z", " ".join([text, *messages]))) > format_time(cluster.time.now())
     assert cluster.commands() == ["on"]
     longhorn.nodes_with_last_replica.clear()
-    cluster.until("off", lambda: cluster.power() == "off", within=2 * 3600, step=60)
+    cli("keep-off", "m", "--for", "10m")
+    cluster.until("off", lambda: cluster.power() == "off", within=60)
 
 
 @pytest.mark.usefixtures("longhorn")
