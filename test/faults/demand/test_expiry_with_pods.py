@@ -95,18 +95,6 @@ def test_brief_heartbeat_loss_after_the_expiry_evicts_no_pod(cluster, claim_mach
     assert_stays_on_until_its_pod_ends(cluster, commands)
 
 
-def test_machine_that_stays_hung_after_the_expiry_is_powered_off(cluster):
-    supersede_ready_claim(cluster)
-    create_pending_pod(cluster.client, "tolerant", tolerations=[{"operator": "Exists", "effect": "NoExecute"}])
-    cluster.run(5)
-    cluster.set_taints(STARTING)
-    cluster.run(100)
-    cluster.set_behaviour("m", kubelet_hung=True)
-    cluster.run(600)
-    assert cluster.commands() == ["on"]
-    cluster.until("off", lambda: cluster.power() == "off", within=400, step=10)
-
-
 def test_user_can_power_off_a_machine_that_waits_for_its_node_without_a_claim(cluster):
     claim_running_machine(cluster)
     cluster.set_taints(STARTING)

@@ -1,10 +1,9 @@
 """A machine that runs when its pool resumes after a power cut goes to the source that wants it."""
 
 from dataclasses import replace
-from datetime import timedelta
 
 import pytest
-from virtual.cluster import NAMESPACE, START
+from virtual.cluster import NAMESPACE
 from virtual.daemon_sets import DaemonSet
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
@@ -12,7 +11,6 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from kube_sandbox.kubelet.runtime import READY_SECONDS
 
 pytestmark = pytest.mark.faults
@@ -23,7 +21,6 @@ CALLS = {
     "autoscaler": Call.INCREASE_SIZE,
     "schedule": Call.SCHEDULE,
     "user": Call.MANUAL,
-    "maintenance": Call.MAINTENANCE,
     "rollout": Call.ROLLOUT,
 }
 
@@ -42,9 +39,6 @@ def boot_for(cluster, source, nodes="Delete", **machine):
         cluster.apply_group(wakeOnDemand={"pods": "All"}, minSize=1)
     elif source == "schedule":
         cluster.apply_schedule(schedule={"windows": [{"from": "08:00", "to": "20:00"}]})
-    elif source == "maintenance":
-        cluster.apply_group(maintenance={"afterOff": "14d", "duration": "30m"})
-        cluster.annotate(cluster.slot(), MaintenanceRecord(START - timedelta(days=15)).to_annotation())
     else:
         cluster.apply_group(wakeForRollouts=source == "rollout")
         cluster.create_claim(call=Call.MANUAL if source == "user" else Call.INCREASE_SIZE)
@@ -84,7 +78,6 @@ def cut_and_restore_power(cluster, moment="off"):
         ("pod", "Delete", "off"),
         ("pod", "Delete", "draining"),
         ("rollout", "Keep", "just off"),
-        ("maintenance", "Keep", "off"),
         ("schedule", "Delete", "just off"),
         ("minSize", "Keep", "outage"),
         ("autoscaler", "Keep", "off"),

@@ -409,7 +409,14 @@ def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(c
         ({"finishedAt": format_time(now + timedelta(seconds=291))}, None),  # Written by a clock that was ahead.
         ({"call": "Manual"}, "09:00:11"),
     ]
-    failed = {"name": "c", "phase": "failed", "call": "Schedule", "attempt": 1, "finishedAt": format_time(now)}
+    failed = {
+        "name": "c",
+        "uid": "c",
+        "phase": "failed",
+        "call": "Schedule",
+        "attempt": 1,
+        "finishedAt": format_time(now),
+    }
     for number, (last, _) in enumerate(cases):
         name = cluster.add_machine(f"m{number}")
         status = MergePatch({"status": {"lastClaim": {**failed, **last}}})

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.daemon_sets import DaemonSet
+from virtual.drivers import redfish_slot_spec
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
@@ -25,7 +26,6 @@ pytestmark = pytest.mark.faults
 
 ON_DEMAND = {"pods": "All", "idleTimeout": "2m"}
 ON_WORKER = {"nodeSelector": {names.LABEL_HOSTNAME: "node-w"}}
-WAKE_ON_LAN = {"power": {"startup": {"wakeOnLan": {"mac": "52:54:00:00:00:01"}}}}
 MOUNT = {"volumes": [{"name": "data", "nfs": {"server": "m.lan", "path": "/data"}}]}
 
 
@@ -216,7 +216,7 @@ def test_pod_gets_machine_that_has_no_current_claim(cluster, state):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("delay", [0, 60, 130, 600])
 @pytest.mark.parametrize("has_shutdown", [True, False])
-def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_again(cluster, delay, has_shutdown):
+def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_at_once(cluster, delay, has_shutdown):
     cluster.apply_group(wakeOnDemand={"idleTimeout": "1h"})
     if not has_shutdown:
         cluster.client.patch(
@@ -236,7 +236,7 @@ def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_again(cluster, de
 @pytest.mark.parametrize("requester", ["pod", "guest", "schedule"])
 @pytest.mark.matrix
 def test_machine_that_a_person_has_powered_on_and_off_is_woken_at_once(cluster, requester):
-    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"startupPodSpec": None, **WAKE_ON_LAN}}))
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": redfish_slot_spec("m")}))
     cluster.set_power_script("on", "m")
     cluster.apply_group(wakeOnDemand=ON_DEMAND, manualPowerOn={"keepFor": "2h"})
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
