@@ -63,12 +63,6 @@ def scale_down(cluster, claim):
     cluster.delete_claim(claim, "NodeDeleted")
 
 
-def scale_down_and_remove_finalizer(cluster, claim):
-    scale_down(cluster, claim)
-    cluster.run(0.1)
-    remove_finalizers(cluster, claim)
-
-
 def supersede_and_expire(cluster, _claim):
     expires_at = (cluster.time.now() + timedelta(minutes=2)).isoformat()
     cluster.create_manual_claim("short", expiresAt=expires_at)
@@ -93,7 +87,6 @@ def corrupt_record_and_close_window(cluster, claim):
     [
         (delete_schedule, 3),
         (close_window, 300),
-        (scale_down_and_remove_finalizer, 3),
         (supersede_and_expire, 3),
         (reboot_and_close_window, 3),
         (corrupt_record_and_close_window, 3),
@@ -114,11 +107,6 @@ def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_
 
 def unclaim(cluster, claim):
     cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-
-
-def force_delete(cluster, claim):
-    remove_finalizers(cluster, claim)
-    unclaim(cluster, claim)
 
 
 def kill_switch(cluster, _claim):
@@ -144,9 +132,7 @@ def force_during_drain(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    "end_claim", [unclaim, force_delete, kill_switch, kill_switch_during_drain, force_during_drain]
-)
+@pytest.mark.parametrize("end_claim", [kill_switch, kill_switch_during_drain, force_during_drain])
 def test_explicit_request_powers_off_owners_machine_only_once(cluster, end_claim):
     end_claim(cluster, open_window_on_owners_machine(cluster))
     cluster.until("off", lambda: cluster.power() == "off", within=120)

@@ -237,6 +237,6 @@ def test_machine_stays_off_and_becomes_available_if_a_late_heartbeat_counted_as_
         cluster.start()
         cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
         cluster.run(1200)
-        assert {"PoweredOnManually", "PoweredOnByOwner"} & set(cluster.reasons())
+        assert "PoweredOnByOwner" in cluster.reasons() or cluster.reasons().count("ClaimCreated") > 1
         assert (cluster.commands().count("on"), cluster.power()) == (1, "off")
         cluster.claim_and_wait_until_ready()

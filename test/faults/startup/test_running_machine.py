@@ -82,7 +82,7 @@ def uncordon_and_expect_ready(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("call", [Call.INCREASE_SIZE, Call.MANUAL_POWER_ON])
+@pytest.mark.parametrize("call", [Call.INCREASE_SIZE, Call.ADOPT])
 def test_claim_waits_without_writes_until_node_is_uncordoned(cluster, call):
     claim = waiting_claim(cluster, call)
     writes = cluster.operator.client.transport.writes
@@ -124,7 +124,7 @@ def set_pause(cluster, pause, *, paused):
 
 @pytest.mark.exhaustive
 def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_deadline(cluster):
-    claim = waiting_claim(cluster)
+    claim = waiting_claim(cluster, Call.MANUAL)
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.run(cluster.settings.boot_window())
     assert (cluster.phase(claim), cluster.jobs()) == ("pending", []), "the machine may be rebooting"
