@@ -14,7 +14,6 @@ from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import CoreNode
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as cli_claim
@@ -202,15 +201,14 @@ def test_cordon_extends_the_wake_across_a_reboot(cluster, reboot_seconds):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
-def test_cordon_extends_the_wake_for_at_most_a_day(cluster, node_objects):
+def test_cordon_extends_the_wake_only_for_a_limited_time(cluster, monkeypatch, node_objects):
+    monkeypatch.setattr("homelab_autoscaler.maintenance.plan.MAX_CORDON_WAIT", timedelta(seconds=100))
     cluster.apply_group(nodeObjects=node_objects)
     claim = start_wake(cluster)
     cordon(cluster)
-    expired_at = cluster.clock.now() - timedelta(hours=24, seconds=-30)
-    cluster.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"spec": {"expiresAt": format_time(expired_at)}}))
-    cluster.run(25)
+    cluster.run(80)
     assert cluster.refetch(claim).wants_machine
-    cluster.until("it is off", lambda: cluster.power() == "off", within=30)
+    cluster.until("it is off", lambda: cluster.power() == "off", within=60)
     wait_until_free(cluster)
     if node_objects == "Keep":
         assert "kubectl uncordon node-m" in cluster.condition(cluster.slot(), "MaintenanceBlocked").message
