@@ -78,7 +78,7 @@ def _has_forced_boot_ended(inputs: RequestInput, forced_at: datetime) -> bool:
         is_new_boot = record.since is not None and record.since > forced_at
     else:
         is_new_boot = sent_at is not None and sent_at >= forced_at and has_come_on(snapshot, record)
-    return is_new_boot or not (snapshot.may_be_running or snapshot.live_claim)
+    return is_new_boot or not (snapshot.may_be_running or snapshot.take_back.claim)
 
 
 def _was_on_before_power_cut(snapshot: SlotSnapshot) -> bool:
