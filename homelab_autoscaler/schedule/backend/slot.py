@@ -260,7 +260,8 @@ def _plan_return(
     status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.node_name, snapshot.now)
     status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
     # Without a claim, the returned machine would be powered off while its owner uses it.
-    gets_claim = window_requests_machine and snapshot.keep_off is None and may_window_end_reclaim(snapshot)
+    is_overruled = snapshot.keep_off or snapshot.is_tested_off or snapshot.is_shed
+    gets_claim = window_requests_machine and not is_overruled and may_window_end_reclaim(snapshot)
     return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=gets_claim)
 
 
