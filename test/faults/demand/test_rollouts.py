@@ -251,7 +251,7 @@ def test_window_that_opens_during_the_boot_is_not_reported_as_a_failure(cluster)
     cluster.run(8)
     cluster.apply_schedule(mode="OnDemandOutsideWindows", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.until("rolled out", agent.is_rolled_out, within=60)
-    assert (sources(cluster), warnings(cluster)) == ([Call.SCHEDULE], [])
+    assert (sources(cluster), warnings(cluster)) == ([Call.SCHEDULE, Call.ROLLOUT], [])
 
 
 @pytest.mark.exhaustive
@@ -300,8 +300,8 @@ def test_pod_that_is_bound_to_the_node_wakes_the_machine_once_a_day(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("successor", [Call.WAKE_ON_DEMAND, Call.INCREASE_SIZE])
-def test_bound_pod_is_not_evicted_after_its_wake_in_a_pool_without_wake_on_demand(cluster, successor):
+@pytest.mark.parametrize("has_autoscaler", [False, True])
+def test_bound_pod_is_not_evicted_after_its_wake_in_a_pool_without_wake_on_demand(cluster, has_autoscaler):
     calls = AutoscalerCallTracker(cluster.clock)
     cluster.assembly = replace(cluster.assembly, autoscaler_calls=calls)
     cluster.restart()
@@ -309,18 +309,18 @@ def test_bound_pod_is_not_evicted_after_its_wake_in_a_pool_without_wake_on_deman
     create_replica_set(cluster)
     cluster.run(280)
     (pod,) = (pod for pod in cluster.pods() if pod.name.startswith("app"))
-    if successor is Call.INCREASE_SIZE:
+    if has_autoscaler:
         calls.record_call()
     cluster.run(50)
-    assert (sources(cluster), cluster.get(type(pod), pod.name).deleting) == ([successor], False)
-    if successor is Call.WAKE_ON_DEMAND:
+    assert (sources(cluster), cluster.get(type(pod), pod.name).deleting) == ([Call.WAKE_ON_DEMAND], False)
+    if not has_autoscaler:
         run_sync(cluster.plane.server.local().delete(resources.path(REPLICA_SETS, NAMESPACE, "app")))
         wait_until_off(cluster, within=800)
 
 
 @pytest.mark.exhaustive
 def test_runs_of_a_cron_job_count_as_one_controller(cluster):
-    sleeping_pool(cluster)
+    sleeping_pool(cluster, pool={"wakeOnDemand": {"idleTimeout": "20s"}})
     pod = {"containers": [{"name": "c", "image": "app"}], "tolerations": EVERY_TAINT, "restartPolicy": "Never"}
     pod |= {"nodeSelector": {"kubernetes.io/hostname": "node-m"}}
     spec = {"template": {"metadata": {"annotations": {RUN_SECONDS: "5"}}, "spec": pod}}
