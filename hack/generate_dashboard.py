@@ -189,7 +189,7 @@ def _optional_feature_panels() -> list[Panel]:
     }
     ups_states = {
         "{{group}} {{state}}": gauge_query("group_ups_state", "state"),
-        "{{group}} shed claims": f"count by (group) ({gauge_query('slot_shed', 'slot')})",
+        "{{group}} shed machines": f"count by (group) ({gauge_query('slot_shed', 'slot')})",
     }
     off_for = f"time() - {gauge_query('slot_off_since_timestamp_seconds', 'slot')}"
     ups_change = f"{per_pool('group_ups_next_change_timestamp_seconds')} - time() > 0"

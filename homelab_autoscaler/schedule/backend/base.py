@@ -192,6 +192,7 @@ class ScheduleBackend(Protocol):
 
     def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
         """Keep new pods off the machine's node. This is called repeatedly during the grace period."""
+        return
 
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime

@@ -13,7 +13,7 @@ from virtual.runner import FaultyCluster
 
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.claim import takeover
+from homelab_autoscaler.controllers.slot import requests
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -78,7 +78,7 @@ def test_machine_is_on_only_while_a_waking_request_remains(household, monkeypatc
     ("deploy", "rules"), [(Household.deploy, {"rule 2"}), (Household.deploy_with_pdb, {"rule 1", "rule 3"})]
 )
 def test_judge_detects_an_operator_that_never_takes_a_machine_back(household, monkeypatch, deploy, rules):
-    monkeypatch.setattr(take_back.TakeBack, "taker", lambda *_: take_back.Taker.NONE)
+    monkeypatch.setattr(requests, "find_next_request", lambda _: None)
     (computer,), (judge,) = household.machines, household.judges.values()
     for action in (deploy, Household.unclaim):
         assert household.act(action, computer)
