@@ -103,6 +103,11 @@ def _still_runs_for_claim(facts: _Facts) -> bool:
     return facts.serving_claim_uid != "" and facts.snapshot.is_running
 
 
+def _booted_after_wake(facts: _Facts) -> bool:
+    """A machine that was only disconnected returns with the same boot ID."""
+    return facts.serving_claim_uid != "" and has_booted_since(facts.snapshot, facts.record.previous_boot_id)
+
+
 def _stopped_without_claim(facts: _Facts) -> bool:
     if facts.claim is not None:
         return False
@@ -272,6 +277,7 @@ RULES: Final = (
         Rule(_OPERATOR, _booted_after_failed_shutdown, _on_manually),
         Rule(_OPERATOR, _stopped_without_claim,        _lost),
         Rule(_OPERATOR, _stopped_for_too_long,         _lost),
+        Rule(_MANUAL,   _booted_after_wake,            _on_by_operator),
         Rule(_MANUAL,   _stopped_without_claim,        _off),
     ),
     (  # What has happened to the boot of a PowerButton reclaim?
@@ -355,6 +361,12 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
     return with_current_boot(replace(record, had_owner=snapshot.is_reclaimable), snapshot)
 
 
+def record_for_wake(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
+    """Return the record to store before a wake Job is created, so that the next boot counts as the operator's."""
+    record = record_for_startup(snapshot, "", settings)
+    return with_current_boot(record, snapshot) if record.is_manual else replace(record, claim_uid="")
+
+
 def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, lease_renewed_at: str) -> PowerOnRecord:
     """Return the record to store when a shutdown Job has succeeded."""
     record = stored or PowerOnRecord(PowerOnState.OFF)
@@ -408,9 +420,9 @@ def with_boot_during_claim(inputs: RequestInput, record: PowerOnRecord) -> Power
         return manual_record(snapshot, record, inputs.settings)
     if not detects_wake(snapshot):
         return record
-    if record.claim_uid == claim.uid and has_come_on(snapshot, record) and not snapshot.is_shed:
-        if not any(request.wakes or request.source is not SCHEDULE for request in inputs.counted):  # A grace period.
-            return manual_record(snapshot, record, inputs.settings)
+    is_ending = all(request.source is SCHEDULE and not request.wakes for request in inputs.counted)  # A grace period.
+    if is_ending and record.claim_uid == claim.uid and has_come_on(snapshot, record) and not snapshot.is_shed:
+        return manual_record(snapshot, record, inputs.settings)
     return with_current_boot(replace(record, claim_uid=claim.uid), snapshot)
 
 

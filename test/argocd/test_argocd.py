@@ -11,10 +11,10 @@ from installed.helm import HelmCluster
 from homelab_api.core.apps import Deployment
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
-from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.slot.requests import StoredRequests
 from kube_sandbox.cluster.timings import Timings
 
@@ -223,9 +223,7 @@ def test_field_deleted_in_git_disappears_after_init(argo, world, name, sync_opti
     write(argo, name, group, slot)
     argo.push(name)
     assert world.pool().slot(name).spec.activity_check is None
-    assert [
-        awaits_power_test(claim) for claim in world.pool().claims() if claim.slot_name == name and claim.active
-    ] == [True]
+    assert StoredRequests.read(world.pool().slot(name)).untested
     assert world.commands(name) == []
 
 

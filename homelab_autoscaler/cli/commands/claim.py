@@ -92,7 +92,7 @@ def claim(
 ) -> None:
     """Power on machines and keep them on until you run `unclaim`, even if they are idle.
 
-    This also applies outside the windows of a schedule. If a machine goes down or a boot fails, the operator tries again.
+    This also applies outside a schedule's windows. If a machine goes down or a boot fails, the operator tries again.
     With --for or --until, the request ends automatically. The command replaces an earlier `claim` or `keep-off`.
 
     With --pool, a machine that is kept off or reclaimed is left out. The command claims the others and then exits with

@@ -70,10 +70,8 @@ def _needs_wake(deps: ControllerDependencies, snapshot: SlotSnapshot, operator: 
 
 
 def _replace_job(deps: ControllerDependencies, snapshot: SlotSnapshot, finished: Job | None) -> None:
-    slot, options, record = snapshot.slot, deps.options.jobs, snapshot.power_on_record
-    if record is None or record.is_off:  # Otherwise the boot would look like a manual power-on.
-        record = power_on.record_for_startup(snapshot, "", deps.settings)
-        patch_slot_records(deps.client, deps.recorder, slot, PowerOnRecord.changes(slot, record))
+    slot, options, record = snapshot.slot, deps.options.jobs, power_on.record_for_wake(snapshot, deps.settings)
+    patch_slot_records(deps.client, deps.recorder, slot, PowerOnRecord.changes(slot, record))
     if finished is not None:
         deps.jobs.delete(finished)
     command = build_power_command(slot, PowerAction.ON, options.driver_image(), keep_relay_on=True)

@@ -12,13 +12,12 @@ from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
 from homelab_api import names
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Group, Reason
+from homelab_api.v2alpha1 import Group, NodeReclaim, Reason
 from homelab_autoscaler.actions import claims, reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.job_identity import job_type
 
 SSH = {"ssh": {"host": "m", "secretName": "ssh", "hostKey": f"ssh-ed25519 {'A' * 68}"}}
 ONE_POWER_CYCLE = ["on", "off", "on"]
@@ -387,7 +386,7 @@ def cut_power(cluster, name="m"):
 
 
 def wake_jobs(cluster):
-    return [job for job in cluster.jobs() if job_type(job) == names.JOB_TYPE_WAKE]
+    return [job for job in cluster.jobs() if job.metadata.labels[names.LABEL_JOB_TYPE] == names.JOB_TYPE_WAKE]
 
 
 @pytest.mark.slow
@@ -505,3 +504,20 @@ def test_failed_boot_is_followed_by_a_power_cycle_only_if_a_device_controls_the_
     cluster.until("the second attempt", lambda: any(claim.status.attempt == 2 for claim in cluster.claims()), step=20)
     cluster.run(120)
     assert ("off" in cluster.commands()) == has_device
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("owner_boots", "loses_power"), [(True, True), (True, False), (False, True)])
+def test_machine_with_an_owner_is_reclaimed_only_if_it_still_runs_the_owners_boot(cluster, owner_boots, loses_power):
+    cluster.add_machine(slot=redfish_slot_spec("m") | {"killIfCommands": ["game"]}, on=owner_boots)
+    claim_until_ready(cluster)
+    if loses_power:
+        cut_power(cluster)
+    else:
+        cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.until("the wake Job", lambda: wake_jobs(cluster), within=120)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.run(150)
+    claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
+    cluster.run(120)
+    assert (cluster.power(), bool(cluster.get(NodeReclaim, "m"))) == (("off", False) if loses_power else ("up", True))

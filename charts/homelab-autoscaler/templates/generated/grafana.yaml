@@ -745,7 +745,7 @@ data:
             {
               "refId": "B",
               "expr": "count by (group) (max by (group, slot) (homelab_autoscaler_slot_shed{job=~\"$job\",group=~\"$group\"}))",
-              "legendFormat": "{{ "{{" }}group}} shed claims",
+              "legendFormat": "{{ "{{" }}group}} shed machines",
               "instant": false,
               "range": true
             }
