@@ -250,8 +250,10 @@ def test_readme_tutorial_backup_and_gaming_work_on_the_same_machine(
         unclaim = follow_backup(user, empty_pool, cluster)
         follow_gaming(user, empty_pool, cluster, e2e_environment.image)
         cluster.kubectl("delete", "job", "render")
-        user.run(f"{unclaim} --wait")
-        assert (user.machine.is_on(), empty_pool.commands(user.machine)) == (False, ["on"] * 4)
+        user.run(unclaim)
+        cluster.until("the idle timeout has ended", lambda: empty_pool.phase(user.machine) != "ready")
+        cluster.until("the machine is off", lambda: not user.machine.is_on())
+        assert empty_pool.commands(user.machine) == ["on"] * 4
     finally:
         cluster.kubectl("delete", "job/render", "namespace/backup", "pv/backup-disk", "--ignore-not-found")
     assert_outputs_match(outputs)

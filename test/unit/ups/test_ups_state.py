@@ -1,4 +1,4 @@
-"""The state machine of a pool's UPS, and the record of a shed claim."""
+"""The state machine of a pool's UPS."""
 
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
