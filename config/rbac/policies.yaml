@@ -1450,12 +1450,12 @@ spec:
       - 5spot-leader
       - 1076db86.homecluster.dev
   validations:
-  - expression: '(object != null ? object : oldObject).metadata.name != ''5spot-leader'' || authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').check(''patch'').allowed()'
-    message: a Lease named 5spot-leader pauses all ScheduledMachines, so it needs permission to patch them in all
+  - expression: '(object != null ? object : oldObject).metadata.name != ''5spot-leader'' || authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').check(''update'').allowed()'
+    message: a Lease named 5spot-leader pauses all ScheduledMachines, so it needs permission to update them in all
       namespaces. Use another name
     reason: Forbidden
-  - expression: '(object != null ? object : oldObject).metadata.name != ''1076db86.homecluster.dev'' || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').check(''patch'').allowed()'
-    message: a Lease named 1076db86.homecluster.dev pauses all slots, so it needs permission to patch them in all
+  - expression: '(object != null ? object : oldObject).metadata.name != ''1076db86.homecluster.dev'' || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').check(''update'').allowed()'
+    message: a Lease named 1076db86.homecluster.dev pauses all slots, so it needs permission to update them in all
       namespaces. Use another name
     reason: Forbidden
 ---

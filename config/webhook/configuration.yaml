@@ -56,8 +56,11 @@ webhooks:
     sideEffects: None
     timeoutSeconds: 3
     matchConditions:
-      - name: the-spec-changes
-        expression: request.operation == "CREATE" || object.spec != oldObject.spec
+      - name: the-spec-changes-or-a-user-writes-requests
+        expression: >-
+          request.operation == "CREATE" || object.spec != oldObject.spec ||
+          request.userInfo.username != "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler" &&
+          has(object.metadata.annotations) && "infra.homecluster.dev/requests" in object.metadata.annotations
       - name: not-being-deleted
         expression: '!has(object.metadata.deletionTimestamp)'
   - name: group-v2alpha1.kb.io

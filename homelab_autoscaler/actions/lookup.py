@@ -19,7 +19,7 @@ from homelab_autoscaler.views.snapshot import is_unreconciled
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
-    from datetime import datetime, timedelta
+    from datetime import datetime
 
     from homelab_autoscaler.runtime import Client
 
@@ -27,12 +27,6 @@ if TYPE_CHECKING:
 def find_pool(client: Client, slot: Node) -> Group | None:
     """Return the slot's Group, or None if it has none or the Group does not exist."""
     return get_or_none(client, Group, slot.group, slot.namespace)
-
-
-def get_max_provision_time(client: Client, slot: Node) -> timedelta | None:
-    """Return the `maxNodeProvisionTime` of the slot's pool, or None if it is unset or the pool does not exist."""
-    group = find_pool(client, slot)
-    return group.spec.max_node_provision_time if group else None
 
 
 def list_slot_schedules(client: Client, slot: Node) -> list[ScheduledMachine]:

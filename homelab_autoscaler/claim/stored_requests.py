@@ -32,17 +32,21 @@ def current_requests(
     `changed` is used instead of the slot's record. It must be derived from an earlier result.
     """
     record = changed or StoredRequests.read(slot)
-    recorded = next((claim for claim in claims if _claim_key(slot, claim) == record.claim), None)
-    # A slot that was restored from a backup has another UID, and its claim is missing for another reason.
-    if is_deleted_by_user(recorded) if recorded else record.claim.startswith(slot.uid):
+    by_key = {_claim_key(slot, claim): claim for claim in claims}
+    recorded, applied = by_key.get(record.claim), by_key.get(record.on.applied) if record.on else None
+    if _has_user_deleted(slot, record.claim, recorded):
         record = StoredRequests(off=record.off)
     elif recorded and recorded.deleting and end_reason(recorded) in SCALE_DOWN_REASONS:
         record = replace(record, adopted=False)
+    if record.on and _has_user_deleted(slot, record.on.applied, applied):  # It may have failed since.
+        record = replace(record, on=None)
+    elif record.on and applied and applied.deleting:  # The operator has deleted it, for example in a power cut.
+        record = replace(record, on=replace(record.on, applied=""))
 
     live = find_owning_claim(claim for claim in claims if claim.wants_machine)
     is_applied = live is not None and live.is_applied and source_of(live) in {MANUAL, ADOPTION}
     if live and is_applied and (live is not recorded or (record.on and record.on.applied)):
-        on = On(live.spec.expires_at, live.spec.requested_by or "", applied=True)
+        on = On(live.spec.expires_at, live.spec.requested_by or "", applied=_claim_key(slot, live))
         record = replace(record, on=on) if source_of(live) is MANUAL else replace(record, adopted=True)
     record = _without_ended(record, now)
 
@@ -56,8 +60,14 @@ def current_requests(
 
 
 def is_recorded(slot: Node, claim: NodeClaim) -> bool:
-    """Return whether the record names the claim. If such a claim disappears, the stored requests end."""
-    return StoredRequests.read(slot).claim == _claim_key(slot, claim)
+    """Return whether the record names the claim. If such a claim disappears, stored requests end."""
+    record = StoredRequests.read(slot)
+    return _claim_key(slot, claim) in {record.claim, record.on.applied if record.on else ""}
+
+
+def _has_user_deleted(slot: Node, key: str, claim: NodeClaim | None) -> bool:
+    # A slot that was restored from a backup has another UID, and its claim is missing for another reason.
+    return is_deleted_by_user(claim) if claim else key.startswith(slot.uid)
 
 
 def _without_ended(record: StoredRequests, now: datetime) -> StoredRequests:

@@ -266,11 +266,12 @@ def plan_releases(
     )
     plan = []
     for candidate in candidates:
-        if has_other_requests(candidate.claim):  # No release follows, so only pods delay the end of the timeout.
-            plan.append(candidate)
-            continue
         pool = candidate.group.namespace, candidate.group.name
         blockers = _find_blockers(view, candidate, sizes[pool], protection, now)
+        if has_other_requests(candidate.claim):  # No release follows, so nothing else delays the end of the timeout.
+            blocker, until = next(blockers, ("", None))
+            plan.append(replace(candidate, blocker=blocker, blocked_until=until))
+            continue
         if candidate.is_free:
             blockers = chain(
                 blockers,

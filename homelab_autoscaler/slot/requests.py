@@ -51,8 +51,8 @@ class UserRequest:
 class On(UserRequest):
     """The value of `StoredRequests.on`."""
 
-    applied: Flag = False
-    """It comes from a NodeClaim that a user has created, and follows the `spec.expiresAt` of that claim."""
+    applied: Text = ""
+    """`<slot UID>/<claim UID>` of the NodeClaim with which a user has set it. It ends if a user deletes that claim."""
 
     def describe(self, format_end: Callable[[datetime], str] = format_time) -> str:
         """Return the words after "the machine is", such as `claimed by alice until further notice`."""

@@ -15,7 +15,6 @@ from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import StoredRequests
-from homelab_autoscaler.slot.requests import StoredRequests
 from kube_sandbox.cluster.timings import Timings
 
 pytestmark = [pytest.mark.argocd, pytest.mark.timeout(900)]

@@ -10,7 +10,7 @@ from installed.cluster import MANAGER_USER
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
-from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
 from homelab_autoscaler.slot.requests import MAX_SCRIPTS, Off, On, StoredRequests, UserRequest
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
@@ -123,7 +123,7 @@ def test_author_can_request_a_power_test_but_no_adoption(write, author):
 def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, by):
     others = {"off": Off(LATER, by, LATER), "adopted": True, "untested": True}
     scripts = {f"{index:08x}": UserRequest(LATER, by) for index in range(MAX_SCRIPTS)}
-    own = {"on": On(LATER, by, applied=True), "scripts": scripts, "claim": "slot/claim", "retry_after": "uid"}
+    own = {"on": On(LATER, by, applied="slot/claim"), "scripts": scripts, "claim": "slot/claim", "retry_after": "uid"}
     assert {*others, *own} == {field.name for field in fields(StoredRequests)}
     write(claimer, StoredRequests(**others).serialize(), StoredRequests(**others, **own).serialize())
     write(claimer, None, StoredRequests(**own).serialize())
@@ -153,6 +153,10 @@ def test_commands_work_for_a_claimer_and_name_a_missing_permission(cluster, pool
     assert "is kept off" in cluster.command(keeper, "keep-off", slot)
     for command in (["claim"], ["unclaim"], ["keep-off", "--undo"]):
         assert NEEDS_KEEP_OFF in cluster.command(claimer, *command, slot)
+    hidden = pool.slot(slot).metadata.annotations[StoredRequests.annotation][:-1] + ',"on":{"x":1}}'
+    patch = MergePatch({"metadata": {"annotations": {StoredRequests.annotation: hidden}}})
+    with pytest.raises(ApiError, match="use the commands"):  # An invalid record would hide the keep-off.
+        claimer.client.patch(Node, slot, POOLS_NAMESPACE, patch)
     assert "no longer kept off" in cluster.command(keeper, "keep-off", slot, "--undo")
     assert cluster.commands(slot) == []
 

@@ -309,8 +309,8 @@ def _other_controllers_policy() -> Policy:
         validations=[
             require(
                 f"{_NAME} != '{other.lease}' || authorizer.group('{other.resource.group}')"
-                f".resource('{other.resource.plural}').check('patch').allowed()",
-                f"a Lease named {other.lease} pauses all {other.objects}, so it needs permission to patch them in all "
+                f".resource('{other.resource.plural}').check('update').allowed()",
+                f"a Lease named {other.lease} pauses all {other.objects}, so it needs permission to update them in all "
                 "namespaces. Use another name",
             )
             for other in OTHER_CONTROLLERS

@@ -214,7 +214,8 @@ def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
     if not record.in_progress or record.job_name != end.job_name:
         return
     ended_record = _with_unconfirmed_boot(ctx, record).ended(ctx.snapshot.now, job_lost_reason=end.reason)
-    end_of_use = ActivityRecord.changes(slot, None) if ctx.snapshot.overrides_use else {}
+    # The Job began only because the machine was idle or its use was overridden.
+    end_of_use = {} if end.never_ran else ActivityRecord.changes(slot, None)
     deps.locks.release_and_annotate(slot, {**ended_record.to_annotation(), **end_of_use})
     settle = format_duration(timedelta(seconds=deps.settings.power_off_wait))
     message = f"{end.message}. If the machine is still on after {settle}, the shutdown is retried"

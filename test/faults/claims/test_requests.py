@@ -252,6 +252,17 @@ class TestUserSetting:
         assert run_cli(cluster, "unclaim m --wait").endswith("m is off\n")
 
     @pytest.mark.slow
+    def test_deleting_an_applied_claim_ends_on_even_after_that_claim_has_failed(self, cluster):
+        add_machine(cluster)
+        cluster.create_manual_claim("mine", ttlSecondsAfterFinished=0)
+        wait_until_ready(cluster)
+        cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+        cluster.run(1200)
+        assert (cluster.get(NodeClaim, "mine").phase, cluster.power()) == ("failed", "up")
+        cluster.client.delete(NodeClaim, "mine", NAMESPACE)
+        cluster.until("off", lambda: cluster.power() == "off", within=60)
+
+    @pytest.mark.slow
     def test_force_forces_only_the_current_boot(self, cluster):
         add_machine(cluster, manualPowerOn={"keepFor": "1m"})
         run_cli(cluster, "claim m --wait")

@@ -137,7 +137,6 @@ def test_machine_is_woken_after_the_result_of_its_forced_shutdown_is_lost(cluste
         cluster.client.delete(Job, job.name, job.namespace, propagation="Background")
     cluster.run(120)
     cluster.restart()
-    cluster.until("the claim has ended", lambda: not any(claim.holds_machine for claim in cluster.claims()), step=10)
     claims.undo_keep_off(Actor(cluster.client, cluster.clock), cluster.slot())
     create_pending_pod(cluster.client, "work")
     wait_until_scheduled(cluster, within=900)

@@ -77,8 +77,8 @@ webhooks:
     failurePolicy: Ignore
     {{- end }}
     matchConditions:
-      - expression: 'request.operation == "CREATE" || object.spec != oldObject.spec'
-        name: the-spec-changes
+      - expression: 'request.operation == "CREATE" || object.spec != oldObject.spec || request.userInfo.username != "system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}" && has(object.metadata.annotations) && "infra.homecluster.dev/requests" in object.metadata.annotations'
+        name: the-spec-changes-or-a-user-writes-requests
       - expression: '!has(object.metadata.deletionTimestamp)'
         name: not-being-deleted
     matchPolicy: Equivalent
