@@ -10,6 +10,7 @@ import yaml
 
 from homelab_api import names
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_simulation.demo import pool
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
@@ -33,6 +34,11 @@ def add_pool(cluster, namespace, *slot_numbers):
 def listed(cluster, *arguments):
     machines = json.loads(cluster.cli("status", "-o", "json", *arguments).stdout)["machines"]
     return [f"{machine['namespace']}/{machine['name']}" for machine in machines]
+
+
+def claimed(cluster, namespace):
+    slots = (slot["metadata"] for slot in cluster.get("nodes.infra.homecluster.dev", namespace=namespace))
+    return [slot["name"] for slot in slots if StoredRequests.annotation in slot.get("annotations", {})]
 
 
 def is_frozen(cluster, namespace):
@@ -60,11 +66,11 @@ def test_names_are_found_in_any_namespace_and_ambiguous_ones_change_nothing(clus
         result = cluster.cli(*ambiguous, check=False)
         assert result.returncode == 2
         assert "attic, garage. Select one with --namespace." in result.stderr
-    assert not cluster.get("nodeclaims", namespace="attic")
+    assert not claimed(cluster, "attic")
     assert not is_frozen(cluster, "attic")
 
     cluster.cli("claim", "rack-3")
-    assert len(cluster.get("nodeclaims", namespace="garage")) == 1
+    assert claimed(cluster, "garage") == ["rack-3"]
 
     cluster.kubectl("config", "set-context", "--current", "--namespace=garage")
     assert listed(cluster) == everything[2:]

@@ -146,7 +146,8 @@ def test_dashboard_shows_resources_that_the_user_cannot_list_as_unknown(homelab,
         assert {summary[name] for name in ("on", "off", "claimed", "free", "problemCount", "kwhToday")} == {None}
         assert {pool[name] for name in ("events", "reclaims", "schedules")} == {None}
         assert {machine[name] for name in ("explanation", "jobs", "claims")} == {None}
-        assert (machine["machine"]["power"], machine["machine"]["message"]) == (None, "the claim could not be read")
+        assert machine["machine"]["power"] is None
+        assert machine["machine"]["message"].startswith("requested by pod"), "the slot lists its requests"
         assert len(pool["leftOut"]) == 8
         for text in (dashboard.tail(), read_url(url), read_url(f"{url}/dashboard/machines/homelab/rack-1")):
             assert f": {', '.join(pool['leftOut'])}" in text
@@ -194,7 +195,7 @@ def test_copyable_commands_include_the_kubeconfig_and_context(homelab, tmp_path)
         dashboard = children.start("desk", ["dashboard", "--address=127.0.0.1:0", *flags])
         machine = read_url(f"{wait_for_origin(homelab, children, dashboard)}/api/v1/{PATHS['Machine']}")
     commands = [shlex.split(action["command"]) for action in machine["explanation"]["actions"]]
-    assert commands == [["homelab-autoscaler", "unclaim", "rack-1", *flags]]
+    assert commands == [["homelab-autoscaler", verb, "rack-1", *flags] for verb in ("claim", "keep-off")]
 
 
 @pytest.mark.exhaustive

@@ -12,8 +12,9 @@ from virtual.combinations.run import run_household
 from virtual.runner import FaultyCluster
 
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.controllers.slot import requests
+from homelab_api.v2alpha1 import Node, Reason
+from homelab_autoscaler.claim.take_back import TakeBack
+from homelab_autoscaler.lifecycle import requests
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -78,11 +79,14 @@ def test_machine_is_on_only_while_a_waking_request_remains(household, monkeypatc
     ("deploy", "rules"), [(Household.deploy, {"rule 2"}), (Household.deploy_with_pdb, {"rule 1", "rule 3"})]
 )
 def test_judge_detects_an_operator_that_never_takes_a_machine_back(household, monkeypatch, deploy, rules):
-    monkeypatch.setattr(requests, "find_next_request", lambda _: None)
+    find = requests.find_requests
+    monkeypatch.setattr(requests, "find_requests", lambda inputs: find(inputs) if inputs.snapshot.live_claim else [])
+    monkeypatch.setattr(TakeBack, "is_possible", False)
     (computer,), (judge,) = household.machines, household.judges.values()
-    for action in (deploy, Household.unclaim):
-        assert household.act(action, computer)
-        household.run(300)
+    assert household.act(deploy, computer)
+    household.run(300)
+    household.cluster.delete_claim(household.cluster.claims()[-1], Reason.IDLE)
+    household.run(300)
     judge.check_end()
     assert judge.violations.keys() == rules
 

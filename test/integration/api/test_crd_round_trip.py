@@ -110,6 +110,9 @@ SCHEDULE = Schedule(
 )
 REFERENCE = Schedule(api_version="spotschedules.5spot.finos.org/v1alpha1", kind="TimeBasedSpotSchedule", name="days")
 
+REQUESTS = [
+    {"source": "Manual", "requester": "a user", "until": TIMESTAMP, "end": "never", "wakes": True, "overruledBy": "off"}
+]
 CLAIM_ENERGY = {"onSeconds": 60, "joules": 3600, "source": "measured"}
 ENERGY_COUNTERS = {"onSeconds": 60, "measuredJoules": 3600, "savedJoules": 5}
 ENERGY_RECORD = {
@@ -240,6 +243,7 @@ FULL_OBJECTS = [
             power_state=PowerState.ON,
             phase=SlotPhase.DRAINING,
             claim="w1-7f4b9c00",
+            requests=REQUESTS,
             last_claim=LastClaim(
                 name="w1-00000000",
                 uid="u",
@@ -311,6 +315,8 @@ FULL_OBJECTS = [
             job_name="w1-startup",
             shutdown_attempts=1,
             last_shutdown_attempt_at=TIMESTAMP,
+            requests=REQUESTS,
+            used_by_pods=True,
             stray_pod={"name": "apps/web", "since": TIMESTAMP},
             shutdown_job_name="w1-shutdown-1",
             started_at=TIMESTAMP,

@@ -12,8 +12,8 @@ from rich.text import Text
 
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, SlotPhase, UpsState
-from homelab_autoscaler.claim.create import ClaimFactory, NewClaim
-from homelab_autoscaler.claim.sources import MANUAL
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.claims import claim
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.scenarios.base import TIMEOUT_MARGIN, Scenario, ScenarioOptions
 from homelab_simulation.demo.summary import power_commands_section, timeline
@@ -104,9 +104,8 @@ class UpsScenario(Scenario):
             client, lambda snapshot: all(_is_off(snapshot, name) for name in _POOL_SIZES), "the machines were not Off"
         )
         self._screen.step(f"$ homelab-autoscaler claim {' '.join(_CLAIMED.values())}")
-        factory = ClaimFactory(client, self._clock, self._settings)
         for machine in _CLAIMED.values():
-            factory.create(client.get(Node, machine, pool.NAMESPACE), NewClaim(MANUAL), read_at=None)
+            claim(Actor(client, self._clock), client.get(Node, machine, pool.NAMESPACE), None)
         for name in _POOL_SIZES:
             self._wait_until_ready(client, name)
 
@@ -123,14 +122,14 @@ class UpsScenario(Scenario):
         self._screen.info("compute is off. storage keeps running on battery.")
         self._set_ups("OB DISCHRG", 35, "The battery runs down. Now storage is powered off")
         self._wait_until(client, lambda snapshot: _is_off(snapshot, _STORAGE), "storage was not powered off")
-        self._screen.info("All machines were shut down cleanly. The operator has recorded their claims.")
+        self._screen.info("All machines were shut down cleanly. The users' requests are still stored.")
 
     def _restore_power(self, client: Client) -> None:
         self._set_ups("OL CHRG", 36, "The power is back. storage returns first, after a minute of stable power")
         self._wait_until_ready(client, _STORAGE)
         self._set_ups("OL CHRG", 80, "The battery has recharged. Now compute returns")
         self._wait_until_ready(client, _COMPUTE)
-        self._screen.step("Both manual claims are back. compute-2 had no claim, so it stayed off")
+        self._screen.step("Both claimed machines are back. compute-2 had no request, so it stayed off")
 
     def _set_ups(self, status: str, charge: int, heading: str) -> None:
         self._screen.step(heading)
@@ -150,7 +149,7 @@ class UpsScenario(Scenario):
             client,
             lambda snapshot: (
                 any(slot.name == machine and slot.status.phase is SlotPhase.READY for slot in snapshot.slots)
-                and any(claim.slot_name == machine and claim.phase is ClaimPhase.READY for claim in snapshot.claims)
+                and any(entry.slot_name == machine and entry.phase is ClaimPhase.READY for entry in snapshot.claims)
             ),
             f"{machine} did not become ready",
         )

@@ -302,7 +302,8 @@ class Household(Homelab):
         if not self._cli("unclaim", computer, *flags) and (flags or not has_setting):
             return ""
         computer.clear_setting(now)
-        computer.adopted = computer.untested = False
+        if not flags:  # `--force` only overrules them.
+            computer.adopted = computer.untested = False
         self.counts["unclaims during a script"] += bool(computer.scripts)
         if flags:
             computer.kept_off_until = math.inf
