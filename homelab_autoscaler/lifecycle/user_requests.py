@@ -74,10 +74,10 @@ def updated_record(inputs: RequestInput) -> StoredRequests:
 def _has_forced_boot_ended(inputs: RequestInput, forced_at: datetime) -> bool:
     snapshot, record = inputs.snapshot, power_on.current_record(inputs.snapshot, inputs.settings)
     sent_at = snapshot.shutdown_record.maybe_sent_at
-    if record.is_manual or record.overrides:
-        is_new_boot = record.since is not None and record.since > forced_at
-    else:
-        is_new_boot = sent_at is not None and sent_at >= forced_at and has_come_on(snapshot, record)
+    if (record.is_manual or record.overrides) and record.since is not None and record.since > forced_at:
+        return True
+    # A Job can fail although its command took effect. The record then still describes the forced boot.
+    is_new_boot = not record.is_manual and sent_at and sent_at >= forced_at and has_come_on(snapshot, record)
     return is_new_boot or not (snapshot.may_be_running or snapshot.take_back.claim)
 
 

@@ -82,7 +82,8 @@ def test_kill_switch_powers_off_manually_started_machine(pool, kill_switch_first
     pool.add_machine(boot_seconds=3)
     pool.apply_schedule(killSwitch=kill_switch_first, schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
     power_on(pool)
-    assert bool(pool.claims()) is not kill_switch_first
+    assert pool.claims() == []  # The window is closed.
+    assert kill_switch_first or (pool.power(), job_commands(pool)) == ("up", [])
     pool.apply_schedule(killSwitch=True)
     wait_until_off(pool, within=90)
 

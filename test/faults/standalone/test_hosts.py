@@ -469,7 +469,8 @@ def test_host_stays_on_for_guest_when_its_own_claim_expires(cluster, kind):
     cluster.create_claim("host", call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(minutes=5))
     start_guest(cluster)
     cluster.run(600)
-    assert (host_claim(cluster).spec.request.call, cluster.commands("host")) == (Call.DEPENDENCY, ["on"])
+    sources = [request.source for request in host_claim(cluster).status.requests]
+    assert (sources, cluster.commands("host")) == ([Call.DEPENDENCY], ["on"])
 
 
 @pytest.mark.slow

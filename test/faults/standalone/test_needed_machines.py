@@ -65,6 +65,10 @@ def claim_of(cluster, slot="m"):
     return next((claim for claim in cluster.claims() if claim.slot_name == slot and claim.wants_machine), None)
 
 
+def requesters(cluster):
+    return [request.requester for request in claim_of(cluster).status.requests]
+
+
 def wake(cluster, need=MOUNT):
     add_pod(cluster, need)
     wait_for(cluster, "Ready")
@@ -208,7 +212,7 @@ def test_pod_gets_machine_that_has_no_current_claim(cluster, state):
         cluster.until("sent", lambda: state == "released" or "off" in cluster.commands())
     add_pod(cluster, naming("lab/m"))
     cluster.run(200)
-    assert (claim_of(cluster).phase, claim_of(cluster).spec.requested_by) == ("ready", "pod lab/p")
+    assert (claim_of(cluster).phase, requesters(cluster)) == ("ready", ["pod lab/p"])
     assert cluster.commands() == (["on", "off", "on"] if state == "stopping" else ["on"])
     assert not [event for event in pod_events(cluster) if not event.startswith("WakingMachine")]
 
@@ -317,11 +321,12 @@ def test_short_pod_restarts_idle_timeout(cluster):
 
 
 @pytest.mark.exhaustive
-def test_adopted_machine_gets_idle_timeout_without_wake_on_demand(cluster):
+def test_adopted_machine_stays_on_until_released_without_wake_on_demand(cluster):
     cluster.apply_group(wakeOnDemand=None, adoptRunningMachines=True)
     cluster.press_power_button()
-    cluster.run(500)
-    assert claim_of(cluster).spec.request.call is Call.ADOPT
+    cluster.run(900)
+    assert (claim_of(cluster).spec.request.call, cluster.power()) == (Call.ADOPT, "up")
+    release(Actor(cluster.client, cluster.clock), cluster.slot())
     wait_for(cluster, "Off")
 
 
@@ -416,7 +421,7 @@ def test_mount_counts_after_the_claim_of_a_hung_node_has_ended(cluster, claim_en
     cluster.set_behaviour("w", kubelet_hung=True)
     if claim_end == "deleted":
         cluster.run(60)
-        release(Actor(cluster.client, cluster.clock), cluster.slot(claim.slot_name))
+        cluster.delete_claim(claim)
     cluster.run(850)
     cluster.restart()
     cluster.run(200)
@@ -482,7 +487,7 @@ def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_its_node(cluster, n
     claim = start_pod_on_worker(cluster, nodeObjects=node_objects)
     agent = DaemonSet(cluster, **MOUNT, **ON_WORKER)
     cluster.run(5)
-    release(Actor(cluster.client, cluster.clock), cluster.slot(claim.slot_name))
+    cluster.delete_claim(claim)
     wait_for(cluster, "Off", within=600)
     assert cluster.power("w") == "off"
     assert node_objects == "Delete" or agent.pods()["node-w"]["status"]["phase"] == "Running"
@@ -498,13 +503,13 @@ def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_a_control_plane_nod
     labels = {"node-role.kubernetes.io/control-plane": ""}
     cluster.client.patch(CoreNode, "node-w", None, MergePatch({"metadata": {"labels": labels}}))
     cluster.run(5)
-    release(Actor(cluster.client, cluster.clock), cluster.slot(claim.slot_name))
+    cluster.delete_claim(claim)
     wait_for(cluster, "Off", within=600)
     assert (cluster.power("w"), agent.pods()["node-w"]["status"]["phase"]) == ("off", "Running")
 
 
 @pytest.mark.exhaustive
-def test_keep_for_still_holds_after_a_pod_has_replaced_the_claim(cluster):
+def test_keep_for_still_holds_after_an_outage_while_a_pod_needs_the_machine(cluster):
     cluster.apply_group(wakeOnDemand=ON_DEMAND, manualPowerOn={"keepFor": "30m"})
     cluster.run(10)
     cluster.press_power_button()
@@ -512,7 +517,7 @@ def test_keep_for_still_holds_after_a_pod_has_replaced_the_claim(cluster):
     add_pod(cluster)
     cluster.prober.silent.add("m")
     cluster.run(90)
-    assert claim_of(cluster).spec.request.call is Call.WAKE_ON_DEMAND
+    assert requesters(cluster) == ["pod lab/p", "a manual power-on"]
     cluster.prober.silent.clear()
     cluster.run(60)
     delete_pod(cluster)

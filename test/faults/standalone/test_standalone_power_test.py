@@ -9,7 +9,7 @@ from virtual.power_cycle import run_power_test
 from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
+from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
@@ -21,7 +21,7 @@ NO_SHUTDOWN = {"activityCheck": None, "shutdownPodSpec": None}
 def add_like_init(cluster, slot=None):
     cluster.apply_group(adoptRunningMachines=True, wakeOnDemand={"idleTimeout": "2m"})
     cluster.add_standalone_machine(slot=slot, on=True, boot_seconds=0)
-    annotations = PowerTest(cluster.clock.now(), untested=True).to_annotation()
+    annotations = StoredRequests(untested=True).to_annotation()
     cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"annotations": annotations}}))
     cluster.run(200)
     assert StoredRequests.read(cluster.slot()).untested
