@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
     from datetime import datetime
 
+    from homelab_api.core import CoreNode
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.demand.cluster import ClusterView
@@ -305,6 +306,14 @@ def _activity_wait(view: ClusterView, candidate: Candidate, now: datetime) -> Co
 def _unschedulable_pods(view: ClusterView, group: Group) -> Iterator[PodSummary]:
     pods = (pod for pod in view.unbound_pods if pod.state.unschedulable_since and not pod.deleting)
     return (pod for pod in pods if is_workload(pod) and not is_ignored(pod, group))
+
+
+def fits_pending_pod(view: ClusterView, node: CoreNode, group: Group) -> bool:
+    """Return whether a pending pod fits the node once Kubernetes has removed the taints of a reboot."""
+    taints = [taint for taint in node.spec.taints if not taint.key.startswith("node.kubernetes.io/")]
+    node = node.model_copy(update={"spec": node.spec.model_copy(update={"taints": taints})})
+    room = view.rooms_of([node], view.pods_on(node.name))[node.name]
+    return not all(why_unfit(view.needs_of(pod), room) for pod in _unschedulable_pods(view, group))
 
 
 def _split_blocking_pods(

@@ -409,14 +409,14 @@ def with_boot_during_claim(inputs: RequestInput, record: PowerOnRecord) -> Power
     """Return the record with the current boot of a machine that the operator powered on for a ready claim.
 
     A new boot is a reboot while the machine is wanted. If the claim's release is only postponed, it is a manual
-    power-on. For a machine with an owner, it is also one if no request would have woken the machine.
+    power-on. For a machine with an owner, it is also one if no request or pod would have woken the machine.
     """
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     if record.state is not PowerOnState.BY_OPERATOR:
         return record
     if claim is None or not claim.wants_machine or claim.status.ready_at is None:
         return record
-    if _may_owner_have_booted(snapshot) and not inputs.wakes:
+    if _may_owner_have_booted(snapshot) and not (inputs.wakes or inputs.operator.is_needed_after_reboot(inputs)):
         return manual_record(snapshot, record, inputs.settings)
     if not detects_wake(snapshot):
         return record

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.demand.mounts import WatchedMounts
-from homelab_autoscaler.demand.idle import find_min_size_request
+from homelab_autoscaler.demand.idle import find_min_size_request, fits_pending_pod
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle import power_on
@@ -49,6 +49,13 @@ class PodRequests:
             yield replace(request, is_polled=True)
         elif requester := (snapshot.node and self._find_requester(inputs)) or self._find_waiting_pod(inputs):
             yield MachineRequest(WAKE_ON_DEMAND, requester, wakes=snapshot.live_claim is not None, is_polled=True)
+
+    def is_needed_after_reboot(self, inputs: RequestInput) -> bool:
+        """Return whether a pod runs on a node that has just booted, or is pending and fits it."""
+        view, node, group = self.workloads.view(), inputs.snapshot.node, inputs.snapshot.group
+        if view is None or node is None or group is None or group.spec.wake_on_demand is None:
+            return False
+        return bool(self._find_requester(inputs)) or fits_pending_pod(view, node, group)
 
     def _find_waiting_pod(self, inputs: RequestInput) -> str:
         """Return the first pod that names or mounts the machine, or that is pending and waits for it, or ""."""

@@ -142,20 +142,28 @@ def test_node_that_survived_operators_shutdown_is_kept_while_owners_machine_slee
     assert_resumed_for_owner(cluster, ["on", "off", "on"])
 
 
-@pytest.mark.parametrize("opens_before_suspend", [False, True])
-def test_window_does_not_take_resumed_machine(cluster, opens_before_suspend):
+def test_window_does_not_take_resumed_machine(cluster):
     add_pc(cluster)
     power_on(cluster)
-    if not opens_before_suspend:
-        stop(cluster, suspends=True)
+    stop(cluster, suspends=True)
     cluster.apply_schedule(schedule=ALL_DAY)
     cluster.run(60)
-    if opens_before_suspend:
-        stop(cluster, 100, suspends=True)
     create_pending_pod(cluster.client, "p")
     cluster.until("resumed", lambda: cluster.power() == "up", step=30)
     cluster.run(60)
     assert_resumed_for_owner(cluster)
+
+
+def test_owners_boot_that_a_window_has_taken_and_resumed_is_not_powered_off(cluster):
+    add_pc(cluster)
+    power_on(cluster)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "09:08"}]}, gracefulShutdownTimeout="1s")
+    cluster.advance_to("09:02")
+    stop(cluster, 200, suspends=True)
+    assert (cluster.power(), reclaim(cluster)) == ("up", None)
+    cluster.advance_to("09:10")
+    assert reclaim(cluster)
+    assert (cluster.power(), job_commands(cluster)) == ("up", ["on"])
 
 
 def test_claim_that_user_deletes_during_resume_does_not_power_off(cluster):

@@ -222,10 +222,11 @@ def test_pod_gets_machine_that_has_no_current_claim(cluster, state):
 @pytest.mark.parametrize("has_shutdown", [True, False])
 def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_at_once(cluster, delay, has_shutdown):
     cluster.apply_group(wakeOnDemand={"idleTimeout": "1h"})
+    spec = redfish_slot_spec("m")
     if not has_shutdown:
-        cluster.client.patch(
-            Node, "m", NAMESPACE, MergePatch({"spec": {"activityCheck": None, "shutdownPodSpec": None}})
-        )
+        spec |= {"activityCheck": None, "power": {"startup": spec["power"]}}
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": spec}))
+    cluster.set_power_script("on", "m")
     wake(cluster)
     delete_pod(cluster)
     cluster.press_power_button()
@@ -234,7 +235,16 @@ def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_at_once(cluster, 
     add_pod(cluster)
     cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=5 if delay else 30)
     wait_for(cluster, "Ready", within=30)
-    assert cluster.slot().status.last_claim.last_failure_at is None
+    last = cluster.slot().status.last_claim
+    assert last is None or last.last_failure_at is None
+
+
+@pytest.mark.exhaustive
+def test_machine_with_a_custom_startup_that_falls_asleep_is_woken_by_its_next_claim(cluster):
+    wake(cluster)
+    cluster.press_power_button()
+    cluster.until("woken", lambda: cluster.commands()[:2] == ["on", "off"] and cluster.power() == "up", 1200, step=10)
+    wait_for(cluster, "Ready", within=30)
 
 
 @pytest.mark.parametrize("requester", ["pod", "guest", "schedule"])
@@ -487,7 +497,7 @@ def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_its_node(cluster, n
     claim = start_pod_on_worker(cluster, nodeObjects=node_objects)
     agent = DaemonSet(cluster, **MOUNT, **ON_WORKER)
     cluster.run(5)
-    cluster.delete_claim(claim)
+    cluster.delete_claim(claim, "DeletedByHand")
     wait_for(cluster, "Off", within=600)
     assert cluster.power("w") == "off"
     assert node_objects == "Delete" or agent.pods()["node-w"]["status"]["phase"] == "Running"
@@ -503,7 +513,7 @@ def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_a_control_plane_nod
     labels = {"node-role.kubernetes.io/control-plane": ""}
     cluster.client.patch(CoreNode, "node-w", None, MergePatch({"metadata": {"labels": labels}}))
     cluster.run(5)
-    cluster.delete_claim(claim)
+    cluster.delete_claim(claim, "DeletedByHand")
     wait_for(cluster, "Off", within=600)
     assert (cluster.power("w"), agent.pods()["node-w"]["status"]["phase"]) == ("off", "Running")
 
