@@ -98,7 +98,10 @@ class SlotBackend(ScheduleBackend):
         """Report why the slot has no claim yet. An unavailable slot is not an error, because that is often brief."""
         del observed, now
         snapshot = self._read_slot(scheduled_machine)
-        return (snapshot and self._check_claimable(scheduled_machine, snapshot)) or BackendResult(done=False)
+        if snapshot is None:
+            return BackendResult(done=False)
+        blocked = self._check_claimable(scheduled_machine, snapshot)
+        return blocked or _waiting(MachineReason.MACHINE_NOT_READY, "the machine is about to get a claim")
 
     def maintain(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Reset the count of automatic returns if a user has returned the machine after a reclaim."""
