@@ -13,6 +13,7 @@ The phase, the display status and `powerState` are only informational. No power 
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
@@ -69,9 +70,14 @@ class SlotStatusWriter:
         recorded_power = snapshot.slot.status.power_state
         agrees_with_observation = recorded_power is None or recorded_power == snapshot.power
         conditions = _merged_conditions(snapshot, changes, drop)
-        fields = self._state_fields(snapshot, conditions) if agrees_with_observation else {}
+        fields: JsonObject = {}
+        updated = snapshot
         if list(requests) != snapshot.slot.status.requests:
             fields["requests"] = [entry.to_json() for entry in requests]
+            # The display status depends on the requests that this write reports.
+            status = snapshot.slot.status.model_copy(update={"requests": list(requests)})
+            updated = replace(snapshot, slot=snapshot.slot.model_copy(update={"status": status}))
+        fields |= self._state_fields(updated, conditions) if agrees_with_observation else {}
         # Only the slot controller validates the spec, so the other writers must not report it as observed.
         if snapshot.slot.status.observed_generation != snapshot.slot.metadata.generation:
             fields["observedGeneration"] = snapshot.slot.metadata.generation
