@@ -270,7 +270,7 @@ class ClaimFactory:
         if failure is not None:
             raise failure
 
-    def release(
+    def release(  # noqa: PLR0911 - one return for each case
         self, claim: NodeClaim, reason: Reason, *, only_pending: bool = False, drain_timeout: timedelta | None = None
     ) -> bool:
         """Delete an active claim and record the reason it will complete with. This is idempotent.
@@ -288,7 +288,8 @@ class ClaimFactory:
             drain_timeout: When the drain times out, capped at 24 hours. None uses the timeout of the claim or its pool.
 
         Returns:
-            True if the claim is now gone, being deleted or finished. False if `only_pending` kept it.
+            True if the claim is now gone, being deleted or finished. False if `only_pending` kept it, or if it was
+            released as expired and a user has changed its expiry since it was read.
 
         Raises:
             ApiError: A request failed, or every try hit a conflict.
@@ -301,6 +302,11 @@ class ClaimFactory:
             already_ending = not current.wants_machine
             startup_begun = current.committed or current.phase is not ClaimPhase.PENDING
             if only_pending and startup_begun and not already_ending:
+                return False
+            if reason is Reason.EXPIRED and current.spec.expires_at != claim.spec.expires_at and not already_ending:
+                # With the reason left in place, a user's later deletion would not end the stored requests.
+                undo = MergePatch({"metadata": {"annotations": {names.ANNOTATION_END_REASON: None}}})
+                self._store.patch(NodeClaim, current.name, current.namespace, undo)
                 return False
             try:
                 current = self._record_release(current, reason, drain_timeout)

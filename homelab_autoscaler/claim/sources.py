@@ -38,7 +38,8 @@ class Source:
         name = sanitize_message(name or "", _MAX_NAME_LENGTH)
         if not name or name == AUTOSCALER_NAME:
             return self.description
-        return name if self is WAKE_ON_DEMAND else f"{self.description} ({name})"
+        requester = MANUAL if self is AUTOSCALER else self  # A user can apply a claim with its call.
+        return name if self is WAKE_ON_DEMAND else f"{requester.description} ({name})"
 
 
 MANUAL: Final = Source(Call.MANUAL, "a user", "until it is released", Reason.UNCLAIMED)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.sources import ADOPTION, AUTOSCALER, MANUAL, source_of
 from homelab_autoscaler.claim.transitions import end_reason, is_deleted_by_user
+from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.requests import On, StoredRequests
 
@@ -44,8 +45,11 @@ def current_requests(
         record = replace(record, on=replace(record.on, applied=""))
 
     live = find_owning_claim(claim for claim in claims if claim.wants_machine)
-    is_applied = live is not None and live.is_applied and source_of(live) in {MANUAL, ADOPTION}
-    if live and is_applied and (live is not recorded or (record.on and record.on.applied)):
+    is_valid = live is not None and not any(invalid_claim_fields(live))
+    is_applied = live and is_valid and live.is_applied and source_of(live) in {MANUAL, ADOPTION}
+    # An expired claim is not recorded, so it sets *on* again if a user extends it.
+    sets_on = live and is_applied and not On(live.spec.expires_at).is_over(now)
+    if live and is_applied and ((sets_on and live is not recorded) or (record.on and record.on.applied)):
         on = On(live.spec.expires_at, live.spec.requested_by or "", applied=_claim_key(slot, live))
         record = replace(record, on=on) if source_of(live) is MANUAL else replace(record, adopted=True)
     record = _without_ended(record, now)
@@ -55,7 +59,7 @@ def current_requests(
         recorded = live
     elif recorded and (recorded.deleting or recorded.phase is not ClaimPhase.FAILED):
         recorded = None
-    is_needed = record.has_requests or is_applied  # Otherwise an applied claim would set *on* again after `unclaim`.
+    is_needed = record.has_requests or sets_on  # Otherwise an applied claim would set *on* again after `unclaim`.
     return replace(record, claim=_claim_key(slot, recorded) if recorded and is_needed else "")
 
 

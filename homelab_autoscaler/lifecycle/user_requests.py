@@ -15,12 +15,13 @@ from homelab_autoscaler.claim.sources import (
     has_idle_timeout_ended,
 )
 from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.boot import has_come_on
 from homelab_autoscaler.lifecycle.manual_power_on import kept_on_until
 from homelab_autoscaler.lifecycle.requests import MachineRequest
 from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
-from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, why_unreadable
+from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, On, why_unreadable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,10 +33,14 @@ if TYPE_CHECKING:
 
 
 def stored_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
-    """Yield the requests in the slot's record. An unreadable record keeps a running machine on."""
+    """Yield the requests in the slot's record. An unreadable record or an invalid claim keeps a running machine on."""
     snapshot, record = inputs.snapshot, updated_record(inputs)
     if problem := why_unreadable(snapshot.slot):
         yield MachineRequest(MANUAL, "unknown", wakes=False, end=f"while {problem}")
+    claim = snapshot.live_claim
+    if claim and any(invalid_claim_fields(claim)) and not On(claim.spec.expires_at).is_over(snapshot.now):
+        end = f"until its invalid claim {claim.name} is deleted"
+        yield MachineRequest(MANUAL, claim.spec.requested_by or "", claim.spec.expires_at, wakes=False, end=end)
     if record.on:
         yield MachineRequest(MANUAL, record.on.by, record.on.until)
     for key, script in record.scripts.items():

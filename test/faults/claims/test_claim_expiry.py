@@ -10,6 +10,7 @@ from virtual.cluster import NAMESPACE
 from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook
 
+from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
@@ -69,6 +70,7 @@ def test_expiry_extended_just_before_deletion_keeps_claim(cluster):
     cluster.run(60)
     assert cluster.phase(claim) == "ready"
     assert not cluster.refetch(claim).deleting
+    assert names.ANNOTATION_END_REASON not in cluster.refetch(claim).metadata.annotations
     assert cluster.commands() == ["on"]
     assert_completes(cluster, ["on", "off"])
 

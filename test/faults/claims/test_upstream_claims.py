@@ -22,7 +22,7 @@ def test_manual_claim_with_increase_size_boots_and_can_be_scaled_down(cluster):
     create(cluster, slotRef=reference, requestedAt=None, deadlineAt=None, maxNodeProvisionTime="0s")
     cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready")
     (row,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
-    assert row.reason.startswith("requested by a user (alex)")
+    assert row.reason == "0 pods; requested by a user (alex), until it is scaled down"
 
     _, scaler = cluster.provider()
     scaler.delete("pool", [NodeRef("node-m")])
@@ -46,6 +46,10 @@ def test_claims_of_cluster_autoscaler_record_requester_and_delta(cluster):
         ({"request": {"call": "DecreaseTargetSize", "group": "pool"}}, 'spec.request.call: "DecreaseTargetSize"'),
         ({"slotRef": {"name": "m", "namespace": "other"}}, 'spec.slotRef.namespace: "other"'),
         ({"slotRef": {"name": "m", "kind": "Pod"}}, 'spec.slotRef.kind: "Pod"'),
+        (
+            {"slotRef": {"name": "m", "kind": "Pod"}, "request": {"call": "Manual", "group": "pool"}},
+            'spec.slotRef.kind: "Pod"',
+        ),
         ({"slotRef": {"name": "m", "apiVersion": "v1"}}, 'spec.slotRef.apiVersion: "v1"'),
     ],
 )
@@ -56,6 +60,7 @@ def test_claim_that_does_not_request_this_machine_fails_without_powering_on(clus
     cluster.run(10)
     assert cluster.phase(claim) == "failed"
     assert cluster.refetch(claim).status.message.startswith(message)
+    cluster.run(600)
     assert cluster.commands() == []
 
 
