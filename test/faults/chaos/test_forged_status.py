@@ -39,9 +39,7 @@ def case_id(value):
 
 def claim_in_phase(cluster, phase):
     cluster.add_machine(boot_seconds=45)
-    claim = cluster.create_manual_claim(
-        "c", expiresAt="2026-03-05T09:00:00Z"
-    )  # A claim without an end would be renewed.
+    claim = cluster.create_manual_claim("c", expiresAt="2026-03-05T09:00:00Z")
     cluster.until("booting", lambda: cluster.power() == "booting")
     if phase == "ready":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -49,11 +47,13 @@ def claim_in_phase(cluster, phase):
 
 
 @pytest.mark.parametrize(("phase", "forged"), FORGED_CLAIM_STATUSES, ids=case_id)
-def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(cluster, phase, forged):
+def test_forged_claim_status_powers_on_once_per_claim_and_does_not_leave_machine_on(cluster, phase, forged):
     claim = claim_in_phase(cluster, phase)
     cluster.client.patch(NodeClaim, "c", "lab", MergePatch({"status": forged}), subresource="status")
     cluster.run(120)
-    assert cluster.commands().count("on") == 1
+    # The user's request outlives a finished claim, and the next claim boots a machine that is not up.
+    is_boot_abandoned = phase == "booting" and forged.get("phase") == "completed"
+    assert cluster.commands() == (["on", "on"] if is_boot_abandoned else ["on"])
     found = cluster.refetch(claim)
     if found is not None and not found.deleting:
         cluster.client.delete(NodeClaim, "c", "lab")

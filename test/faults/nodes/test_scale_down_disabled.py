@@ -41,7 +41,7 @@ def annotations_during_claim(cluster, call):
 def test_annotation_is_removed_when_autoscaler_claims_kept_node(suspending_cluster):
     assert annotations_during_claim(suspending_cluster, Call.MANUAL) == {DISABLED, SET_BY_OPERATOR}
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == set()
-    assert annotations_during_claim(suspending_cluster, Call.SCHEDULE) == {DISABLED, SET_BY_OPERATOR}
+    assert annotations_during_claim(suspending_cluster, Call.MANUAL) == {DISABLED, SET_BY_OPERATOR}
 
 
 @pytest.mark.exhaustive

@@ -238,7 +238,7 @@ def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
     assert not cluster.condition(cluster.slot(), "NeedsHuman")
     cluster.scripts.scripts.clear()
     cluster.until("off", lambda: is_off_and_idle(cluster))
-    assert cluster.slot().status.last_claim.reason == "NodeDeleted"
+    assert cluster.slot().status.last_claim.reason == "DeletedByHand"
     assert job_commands(cluster) == ["on", "off"]
     again = cluster.create_claim()
     cluster.until("attempt number set", lambda: cluster.refetch(again).status.attempt)
