@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -83,7 +83,8 @@ class NoObsoleteJobUnsuspended(Monitor):
 class OneOperationAtATime(Monitor):
     """At most one lifecycle Job runs per slot. Each Job sends its command once, and each claim powers on once.
 
-    `WakesOnlyWhileClaimed` checks the harmless startups that wake Jobs repeat.
+    `WakesOnlyWhileClaimed` checks the harmless startups that wake Jobs repeat. A startup Job that is still sending
+    packets also wakes a machine that a person has just turned off.
     """
 
     guarantee = "S2"
@@ -91,6 +92,7 @@ class OneOperationAtATime(Monitor):
     def __init__(self) -> None:
         self._sent: Counter[tuple[str, str, str]] = Counter()
         self._power_ons_by_claim: Counter[str] = Counter()
+        self._last_commands: dict[str, list[tuple[str, str]]] = defaultdict(list)
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if unsuspended_job(entry) is not None:
@@ -99,7 +101,11 @@ class OneOperationAtATime(Monitor):
                 job_slot(job) for job in jobs if not is_suspended(job) and not is_finished(job)
             )
             yield from (f"{count} lifecycle Jobs of slot {slot} run" for slot, count in running.items() if count > 1)
-        if not isinstance(entry, PowerCommand) or entry.sender == MANUAL_SENDER or is_wake(entry, state):
+        if not isinstance(entry, PowerCommand):
+            return
+        (commands := self._last_commands[entry.machine]).append((entry.sender, entry.command))
+        wakes_again = commands[-3:] == [(entry.sender, "on"), (MANUAL_SENDER, "off"), (entry.sender, "on")]
+        if entry.sender == MANUAL_SENDER or is_wake(entry, state) or wakes_again:
             return
         # A schedule can reuse the name of a deleted claim, and so of its Job.
         claim = owner_uid(state.known_jobs[entry.sender]) if entry.sender in state.known_jobs else ""

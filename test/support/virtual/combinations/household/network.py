@@ -176,7 +176,8 @@ class Network(threading.local):
         computer = self._computer
         self._sent, self._unused_packet = True, None
         self._household.judges[computer.name].check_power_on_command(self._started_at)
-        computer.appeared_at = None
+        resumes_persons_boot = computer.machine.behaviour.suspends and computer.stopped_by_person
+        computer.appeared_at = computer.appeared_at if resumes_persons_boot else None
         if not computer.machine.behaviour.suspends:  # A resumed machine may still act on its power-off.
             computer.unproven_at = None
             # Directly after the owner's shutdown, the cluster cannot tell this boot from the owner's reboot.

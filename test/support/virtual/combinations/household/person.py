@@ -24,6 +24,7 @@ from homelab_autoscaler.cli.commands import claim, reclaim
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.slot.pod_policy import PodPolicy
+from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_simulation.machines.machine import MANUAL_SENDER
 from kube_sandbox.apimachinery import resources
@@ -347,6 +348,7 @@ class Household(Homelab):
         cancel_at = cluster.seconds + self._rng.choice((10, 30, 100, 600, 600))
 
         def sleep(_: float) -> None:
+            computer.under_test |= is_under_test(cluster.slot(computer.name))  # It may not have printed that yet.
             if cluster.seconds >= cancel_at:
                 raise _Cancelled
             if self._rng.random() < 0.02:
