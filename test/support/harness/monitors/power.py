@@ -97,10 +97,13 @@ class OneOperationAtATime(Monitor):
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if unsuspended_job(entry) is not None:
             jobs = (job for job in state.all("job") if job_type(job) != names.JOB_TYPE_ACTIVITY)
-            running: Counter[str] = Counter(
-                job_slot(job) for job in jobs if not is_suspended(job) and not is_finished(job)
-            )
-            yield from (f"{count} lifecycle Jobs of slot {slot} run" for slot, count in running.items() if count > 1)
+            running: dict[str, list[str]] = defaultdict(list)
+            for job in jobs:
+                running[job_slot(job)] += [] if is_suspended(job) or is_finished(job) else [job_type(job)]
+            for slot, types in running.items():
+                # A probe only reads, so it must not delay a wake.
+                if len(types) > 1 and sorted(types) != [names.JOB_TYPE_PROBE, names.JOB_TYPE_WAKE]:
+                    yield f"{len(types)} lifecycle Jobs of slot {slot} run"
         if not isinstance(entry, PowerCommand):
             return
         (commands := self._last_commands[entry.machine]).append((entry.sender, entry.command))
