@@ -12,6 +12,7 @@ from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.availability import ObstacleKind
 from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.slot.future_times import is_far_ahead
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -53,6 +54,12 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
     slot, claims = inputs.slot, [claim for claim in inputs.claims if claim.active or claim.committed]
     if any(claim.wants_machine or claim.phase is ClaimPhase.FAILED for claim in claims):
         return None
+    take_back, may_wake = (
+        TakeBack(slot, inputs.claims),
+        has_harmless_startup(slot) and not inputs.observation.is_running,
+    )
+    if may_wake and take_back.released_uid and take_back.is_possible:
+        return ShutdownWait(now + _STEP_TIMEOUT, may_boot=True)  # Its drain may be blocked, but has become pointless.
     record, power_on = ShutdownRecord.read(slot), PowerOnRecord.read(slot)
     attempts = max([record.attempts, *(claim.status.shutdown_attempts for claim in claims)])
     if attempts > 1 or find_power_cut(inputs.group) or (power_on is not None and power_on.is_manual):
@@ -68,5 +75,5 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
     else:
         until = record.ended_at + timedelta(seconds=settings.power_off_wait)
         may_boot = record.is_status_at_power_off(inputs.node)
-        wait = ShutdownWait(until, TakeBack(slot, inputs.claims).is_possible if record.old_boot_may_run else may_boot)
+        wait = ShutdownWait(until, take_back.is_possible if record.old_boot_may_run else may_boot)
     return wait if wait and now < wait.until else None

@@ -104,7 +104,6 @@ STAGES: Final = (
     Stage(when=lambda snapshot, _: snapshot.awaits_probe, steps=(stop_and_requeue,), then=END),
     Stage(when=lambda snapshot, _: bool(snapshot.leftover_message), steps=(status.report_leftover,), then=END),
     Stage(steps=(pause_drain,), on_stop=END),
-    Stage(steps=(hosts.report_unavailable_host,)),
     # These steps come before `check_config`, because a misconfigured or reclaimed slot needs them too.
     Stage(
         steps=(
@@ -175,6 +174,7 @@ STAGES: Final = (
     instead_of_shutdown(Alternative.ADOPT, power_on.adopt),
     instead_of_shutdown(Alternative.LEAVE_TO_OWNER, power_on.leave_to_owner),
     Stage(steps=(WithResult(activity.check_activity),), on_denial=ContinueAt.NEXT_STAGE),
+    Stage(steps=(hosts.report_unavailable_host,)),  # Replaces any other wait, because sources choose slots by it.
     Stage(steps=(WithResult(status.copy_waits_to_claim), update_kept_node), on_denial=LAST_STAGE),
     # Before the last stage, the slot is handed to the Job monitor if a step has requested that.
     Stage(

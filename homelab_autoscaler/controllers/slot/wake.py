@@ -16,11 +16,11 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards.table import blocks_repeated_startup
+from homelab_autoscaler.lifecycle.guards.table import blocks_repeated_startup, first_blocker
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
-from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
@@ -59,14 +59,17 @@ def repeat_startup(deps: ControllerDependencies, cached: SlotSnapshot) -> StepRe
 def _needs_wake(deps: ControllerDependencies, snapshot: SlotSnapshot, operator: OperatorState) -> bool:
     claim, node = snapshot.live_claim, snapshot.node
     # After a shutdown Job, the Node can show the old boot long after the machine has gone.
-    is_down = snapshot.heartbeat_lost or (snapshot.power is PowerState.OFF and snapshot.take_back.awaits_next_boot)
+    is_down = not snapshot.is_running or (snapshot.power is PowerState.OFF and snapshot.take_back.awaits_next_boot)
     if claim is None or not is_down or not has_harmless_startup(snapshot.slot) or snapshot.unfinished_jobs():
         return False
     if node is not None and node.deleting:
         return False  # A kubelet that boots now would not register again.
     if conditions.find_config_error(deps.cached, deps.protection, deps.options.pod_policy, snapshot):
         return False
-    return not blocks_repeated_startup(GuardInput(Operation.START_NODE, snapshot, deps.settings, operator, claim.uid))
+    inputs = GuardInput(Operation.START_NODE, snapshot, deps.settings, operator, claim.uid)
+    if next_event(snapshot.decision_input()) is Operation.START_NODE and first_blocker(inputs) is None:
+        return False  # The claim's own startup Job comes first.
+    return not blocks_repeated_startup(inputs)
 
 
 def _replace_job(deps: ControllerDependencies, snapshot: SlotSnapshot, finished: Job | None) -> None:

@@ -40,6 +40,21 @@ def test_household_keeps_every_rule(example, seed):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("example", "seed"),
+    [
+        pytest.param("gaming-pc", 34322, id="a booting claim with a kept Node"),
+        pytest.param("ci-runners", 34313, id="a blocked drain of a machine that has lost power"),
+        pytest.param("hypervisor", 34283, id="a startup that becomes possible together with a wake"),
+        pytest.param("hypervisor", 34315, id="a pod for a guest whose host is unavailable"),
+    ],
+)
+def test_wanted_machine_is_woken_without_a_loop_or_a_second_job(example, seed):
+    result = run_household(seed, [example])
+    assert not result.violations, result.timeline
+
+
+@pytest.mark.exhaustive
 def test_same_seed_gives_same_timeline():
     assert run_household(10).timeline == run_household(10).timeline
 

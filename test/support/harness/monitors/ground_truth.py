@@ -20,6 +20,7 @@ from harness.monitors.base import (
     is_deleting,
     is_in_effect,
     is_required_off,
+    job_type,
     listed_sources,
     may_be_requested_by_user,
     phase,
@@ -52,6 +53,7 @@ class MachineFacts:
     Attributes:
         powered_on_by_operator: A Job powered the machine on, or the cluster shows nothing to the contrary.
         button_pressed: The machine's current run did not begin with a command from a Job.
+        woken: A wake Job started it last. That begins a new run only if the boot ID changes.
         reclaimed_boot_id: The boot of a PowerButton reclaim, until a return or a Job's power-off.
         rebooted_while_idle: A machine with an owner got a new boot ID while its ready claim was idle.
         claimed_while_ready: The last claim found a Ready Node or an idle claim, and the last command was a person's.
@@ -66,6 +68,7 @@ class MachineFacts:
 
     powered_on_by_operator: bool = False
     button_pressed: bool = True
+    woken: bool = False
     reclaimed_boot_id: str = ""
     rebooted_while_idle: bool = False
     claimed_while_ready: bool = False
@@ -119,9 +122,10 @@ class GroundTruthMonitor(Monitor):
             is_visibly_on = entry.result == "unchanged" and is_up
             facts.powered_on_by_operator |= entry.command == "on" and not is_visibly_on
             # To the operator, a machine that goes down under a pending claim and comes back looks like a reboot.
-            facts.button_pressed &= not starts_machine or facts.claimed_while_ready
+            facts.woken = is_wake(entry, state) if starts_machine else facts.woken
+            facts.button_pressed &= not starts_machine or facts.claimed_while_ready or facts.woken
         elif starts_machine:
-            facts.button_pressed = True
+            facts.button_pressed, facts.woken = True, False
             # In the grace period of a return, this looks like a reboot.
             grace = timedelta(seconds=state.history.settings.return_grace)
             if facts.returned_at is not None and (facts.shutdown_sent or entry.at > facts.returned_at + grace):
@@ -135,6 +139,7 @@ class GroundTruthMonitor(Monitor):
             return
         for slot, facts in self.facts.items():
             if (node_of(slot, state) or {}).get("metadata", {}).get("name") == entry.name:
+                facts.button_pressed &= not facts.woken
                 facts.rebooted_while_idle = self.has_owner(slot, state) and any(map(_is_idle, state.claims(slot)))
                 self._remember_reclaimed_boot(slot, state)
 
@@ -295,6 +300,11 @@ def _schedules(slot: str, state: ReplayState) -> list[JsonObject]:
 
 def _is_last_command_manual(slot: str, state: ReplayState) -> bool:
     return [command.sender for command in state.commands if command.machine == slot][-1:] == [MANUAL_SENDER]
+
+
+def is_wake(command: PowerCommand, state: ReplayState) -> bool:
+    """Return whether a wake Job has sent the command."""
+    return command.sender in state.known_jobs and job_type(state.known_jobs[command.sender]) == names.JOB_TYPE_WAKE
 
 
 def has_kill_switch(slot: str, state: ReplayState) -> bool:

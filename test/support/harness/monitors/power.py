@@ -22,7 +22,7 @@ from harness.monitors.base import (
     requests_machine,
     unsuspended_job,
 )
-from harness.monitors.ground_truth import has_kill_switch, is_frozen, is_shed, ups_state
+from harness.monitors.ground_truth import has_kill_switch, is_frozen, is_shed, is_wake, ups_state
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES
@@ -160,11 +160,6 @@ def _why_no_wake(slot: str, at: datetime, state: ReplayState) -> str:
         "is required to be off": is_required_off(slot, at, state) or has_kill_switch(slot, state),
     }
     return next((text for text, applies in objections.items() if applies), "")
-
-
-def is_wake(command: PowerCommand, state: ReplayState) -> bool:
-    """Return whether a wake Job has sent the command."""
-    return command.sender in state.known_jobs and job_type(state.known_jobs[command.sender]) == names.JOB_TYPE_WAKE
 
 
 class BoundedCommands(Monitor):

@@ -76,6 +76,11 @@ class Judge:
         taints = self._node["spec"].get("taints") or ()
         return all(taint["effect"] == "PreferNoSchedule" or taint["key"] in tolerated for taint in taints)
 
+    @property
+    def has_ready_node(self) -> bool:
+        conditions = objects.status(self._node).get("conditions", ()) if self._node else ()
+        return any((entry["type"], entry["status"]) == ("Ready", "True") for entry in conditions)
+
     def sample(self) -> None:
         """Check rules 1 and 7, and keep track of what wants the machine. Call it every few seconds."""
         computer, now = self._computer, self._cluster.seconds

@@ -66,7 +66,8 @@ class StandaloneJudge(Judge):
         return super().must_wake() and bool(self.requests() - excused)
 
     def has_reason_to_wake(self) -> bool:
-        has_guest = any(judge.has_reason_to_wake() for judge in self._guest_judges().values())
+        # A guest that has just lost its host still looks like a running dependent.
+        has_guest = any(judge.has_reason_to_wake() or judge.has_ready_node for judge in self._guest_judges().values())
         return super().has_reason_to_wake() or (has_guest and self._cluster.seconds >= self._computer.kept_off_until)
 
     def _guest_judges(self) -> dict[str, Judge]:
