@@ -139,7 +139,7 @@ class GroundTruthMonitor(Monitor):
             return
         for slot, facts in self.facts.items():
             if (node_of(slot, state) or {}).get("metadata", {}).get("name") == entry.name:
-                facts.button_pressed &= not facts.woken
+                facts.button_pressed, facts.woken = facts.button_pressed and not facts.woken, False
                 facts.rebooted_while_idle = self.has_owner(slot, state) and any(map(_is_idle, state.claims(slot)))
                 self._remember_reclaimed_boot(slot, state)
 
