@@ -14,13 +14,14 @@ from home_assistant_bridge import GUIDE, PASSWORDS, Observer, write_credentials
 from runtime_helpers import FakeClock
 
 from homelab_api.core import Namespace
-from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.home_assistant.bridge import MAX_STORED_TOPICS_LENGTH
 from homelab_autoscaler.home_assistant.broker import ACKNOWLEDGEMENT_TIMEOUT, Broker, BrokerError, Connection
 from homelab_autoscaler.home_assistant.discovery import Topics
 from homelab_autoscaler.home_assistant.ownership import REPLY_TIMEOUT, check_ownership
 from homelab_autoscaler.runtime import MergePatch, StopSignal
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.requests import StoredRequests
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.net import free_port
 
@@ -39,6 +40,10 @@ def synchronize(home):
     """Return after the bridge has handled all earlier messages, without changing anything."""
     home.send(POOL, "freeze", "?", "the payload must be")
     home.send(POOL, "freeze", "OFF", "nothing to change")
+
+
+def kept_on(pool):
+    return [slot.name for slot in pool.client.list(Node, pool.namespace).items if StoredRequests.read(slot).on]
 
 
 def probe(port, path):
@@ -63,10 +68,11 @@ def test_switches_boot_reclaim_freeze_and_release_a_machine(lab, home, start_bri
     home.send(POOL, "freeze", "ON", "nothing to change")
     home.send(machine, "keep-on", "ON", "is frozen")
     home.send(machine, "keep-on", "ON", "nothing to change")
-    assert (len(lab.pool.claims()), lab.commands) == (1, [])
+    assert (kept_on(lab.pool), lab.commands) == ([machine], [])
 
     home.send(POOL, "freeze", "OFF", "unfrozen")
-    home.until_state(machine, status="Ready", reason="requested by a user (Home Assistant)", power=3600, keep_on="ON")
+    reason = "requested by a user (Home Assistant), until it is released"
+    home.until_state(machine, status="Ready", reason=reason, requests=1, power=3600, keep_on="ON")
     home.until_state(POOL, machines_on=1, power=3600, freeze="OFF", frozen_until=None)
     home.send(machine, "keep-on", "OFF", "released")
     home.until_state(machine, status="Off", keep_on="OFF")
@@ -93,8 +99,7 @@ def test_bad_commands_change_nothing(lab, broker, home, start_bridge):
     for payload in ("on", "", " ON", '{"state": "ON"}', b"\xff\x00", "ON" * 5_000_000):
         home.publish(topic, payload)
     home.until(lambda: "the payload must be ON or OFF" in home.state(machine)["last_command"]["result"])
-    home.send("server", "keep-on", "OFF", "Rejected (Keep on): server is requested by Cluster Autoscaler")
-    home.send("server", "keep-on", "ON", 'Rejected (Keep on): slot "server"')
+    home.send("server", "keep-on", "OFF", "nothing to change")
     with Observer(broker, "zigbee2mqtt") as stranger:
         stranger.publish(topic, "ON")
     for unknown in ("server/reclaim", "server/freeze", "missing/keep-on", "server/x"):  # "server" has no owner.
@@ -108,6 +113,7 @@ def test_bad_commands_change_nothing(lab, broker, home, start_bridge):
     bridge.start()
     synchronize(home)
     assert (lab.pool.claims(), lab.pool.client.list(NodeReclaim, namespace).items) == ([claim], [])
+    assert kept_on(lab.pool) == []
     assert home.state(machine)["keep-on"] == home.state("server")["keep-on"] == "OFF"
     assert "retained commands are ignored" in bridge.log()
 
@@ -118,7 +124,7 @@ def test_flood_ends_with_the_last_command_and_causes_few_actions(lab, home, star
     for payload in ["OFF", "ON"] * 300 + ["invalid"]:
         home.publish(topic, payload)
     synchronize(home)
-    assert [claim.spec.request.call for claim in lab.pool.claims() if claim.wants_machine] == [Call.MANUAL]
+    assert kept_on(lab.pool) == [lab.machine]
     assert bridge.log().count("keep-on") < 300
 
 
@@ -167,7 +173,7 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
     bridge = start_bridge()
     home.until(lambda: home.state(POOL) and home.devices().keys() == {*names, lab.machine, POOL, "other"})
     controls = {"keep-on", "keep-off", "keep_off_hours", "last_command"}
-    assert home.entities("a.b") == {"running", "status", "reason", "power", "energy", *controls}
+    assert home.entities("a.b") == {"running", "status", "reason", "requests", "power", "energy", *controls}
     assert "reclaim_config" in home.entities(lab.machine)
 
     client.patch(Node, lab.machine, namespace, MergePatch({"spec": {"killIfCommands": None}}))
@@ -235,7 +241,7 @@ def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, b
     assert not [entry for entry in ids if "/a-b/" in entry and entry.endswith(("keep-on", "keep-off", "_config"))]
     home.publish(f"homelab-autoscaler/a-b/machine_{lab.pool.namespace}_{lab.machine}/keep-on/set", "ON")
     bridges[1].until_logged("unknown switch")
-    assert lab.pool.claims() == []
+    assert kept_on(lab.pool) == []
 
     for bridge in bridges:
         bridge.stop()
@@ -299,7 +305,7 @@ def test_all_namespaces_keeps_machines_with_the_same_name_apart(lab, world, home
     home.until(lambda: f"{topic}/state" in home.retained)
     home.publish(f"{topic}/keep-on/set", "ON")
     home.until(lambda: json.loads(home.retained[f"{topic}/state"])["keep-on"] == "ON")
-    assert (len(other.claims()), lab.pool.claims()) == (1, [])
+    assert (kept_on(other), kept_on(lab.pool)) == ([lab.machine], [])
     other.close()
 
 
@@ -322,4 +328,4 @@ def test_devices_are_unavailable_but_kept_while_the_api_server_fails(lab, world,
     assert lab.machine in home.devices()
     world.clear_faults()
     synchronize(home)
-    assert lab.pool.claims() == []
+    assert kept_on(lab.pool) == []
