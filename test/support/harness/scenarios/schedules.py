@@ -76,7 +76,7 @@ def window_closes_before_boot(pool: PoolClient, machine: str) -> None:
     schedule = ScheduleClient(pool)
     pool.add_foreign_lock(machine)
     schedule.define(machine, ALWAYS_OPEN)
-    pool.until("the claim has an attempt number", lambda: any(claim.status.attempt for claim in pool.claims()))
+    pool.until("the claim waits for the lock", lambda: any(claim.condition("Locked") for claim in pool.claims()))
     _close_window(pool)
     _wait_until_unclaimed(pool)
     schedule.set_override(None)
