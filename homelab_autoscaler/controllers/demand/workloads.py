@@ -101,6 +101,11 @@ class Workloads:
                     return kind, error
         return None
 
+    def is_syncing(self) -> bool:
+        """Return whether `view` returns None although no watch has failed, as just after a restart."""
+        watches = self._usable_watches().values()
+        return not (watches and all(watch.is_current for watch in watches)) and self.find_failure() is None
+
     def view(self) -> ClusterView | None:
         """Return the cached objects, or None unless every watch has synced and is still running."""
         watches = self._usable_watches()

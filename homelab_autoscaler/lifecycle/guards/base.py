@@ -13,7 +13,7 @@ from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.requests import RequestInput, SourceState
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from homelab_api.core import Job
     from homelab_api.meta import Condition
@@ -121,6 +121,8 @@ class OperatorState(SourceState):
     started_at: datetime | None = None
     """When the operator started, or None if unknown."""
     mounts = Mounts()
+    are_pods_syncing: Callable[[], bool] = staticmethod(lambda: False)
+    """Returns whether the watches of pods and volumes have neither synced nor failed."""
 
     def node_snapshot(self, _node_name: str, /) -> SlotSnapshot | None:
         """Return the snapshot of a node's slot, or None if it has no slot."""

@@ -9,6 +9,7 @@ from itertools import pairwise
 import pytest
 from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE, START
+from virtual.operator import FakeWatch
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.queries import job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
@@ -563,3 +564,25 @@ class TestRequestsThatDoNotWake:
         cluster.press_power_button()
         cluster.until("reclaimed", lambda: cluster.get(NodeReclaim, "m"), within=120)
         assert (live_claim(cluster), job_commands(cluster)) == (None, [])
+
+
+@pytest.mark.parametrize(("command", "commands"), [("unclaim m", ["on"]), ("keep-off m", ["on", "off"])])
+def test_shutdown_waits_for_the_pod_cache_unless_pods_are_overruled(cluster, monkeypatch, command, commands):
+    add_machine(cluster, wakeOnDemand={"idleTimeout": "1m"})
+    run_cli(cluster, "claim m")
+    wait_until_ready(cluster)
+    block_drain(cluster)
+    run_cli(cluster, "keep-off m")
+    cluster.until("cordoned", lambda: cluster.node().spec.unschedulable)
+    cluster.kill_operator()
+    cluster.client.delete(Pod, "db", NAMESPACE)
+    create_pending_pod(cluster.client, "work")
+    run_cli(cluster, command)
+    with monkeypatch.context() as slow_list:
+        slow_list.setattr(FakeWatch, "is_current", False)
+        cluster.start()
+        cluster.run(60)
+        assert cluster.commands() == commands
+    cluster.run(30)
+    assert cluster.commands() == commands
+    assert bool(cluster.client.get(Pod, "work", NAMESPACE).spec.node_name) is ("off" not in commands)

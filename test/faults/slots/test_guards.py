@@ -466,7 +466,7 @@ def prepare_operation_with_ups(cluster, operation):
     return prepare_operation(cluster, operation)
 
 
-def check_ups_unread(cluster, operation):
+def check_not_synced(cluster, operation):
     """No Job runs after a restart until the operator has tried to read the UPS. A failed attempt is enough."""
     trigger = prepare_operation_with_ups(cluster, operation)
     cluster.ups.report(None)
@@ -619,7 +619,7 @@ SCENARIOS = {
     shutdown_guards.in_use: check_in_use,
     shutdown_guards.activity_unchecked: check_activity_unchecked,
     shutdown_guards.unreachable_after_use: check_unreachable_after_use,
-    common_guards.ups_unread: check_ups_unread,
+    common_guards.not_synced: check_not_synced,
     startup_guards.power_cut: check_power_cut,
     shutdown_guards.recovering: check_recovering,
     common_guards.reclaimed: check_reclaimed,
