@@ -2,6 +2,7 @@
 
 import pytest
 from unreadable import DAMAGE, remove_schemas
+from virtual.cli import run_cli
 from virtual.metrics import MetricsProbe
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -73,6 +74,17 @@ def test_machine_stays_on_until_object_is_corrected_and_others_keep_working(clus
 
     patch_spec(cluster, obj, obj.spec.to_replacement_patch())
     cluster.until("off", lambda: cluster.power() == "off", step=5)
+
+
+@pytest.mark.slow
+def test_unreadable_schedule_keeps_its_machine_on_after_an_earlier_request_ends(cluster):
+    run_cli(cluster, "claim m --for 2m")
+    cluster.until("claimed", cluster.claims)
+    start_with_schedule(cluster, closes_at="10:00")
+    cluster.run(5)
+    patch_spec(cluster, cluster.scheduled_machine(), {"slotRef": "m"})
+    cluster.advance_to("09:04")
+    assert cluster.commands() == ["on"]
 
 
 @pytest.mark.exhaustive

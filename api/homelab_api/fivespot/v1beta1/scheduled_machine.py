@@ -7,6 +7,7 @@ finalized. See docs/design/schedules.md, and docs/integrations/migrate-from-5-sp
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Annotated, ClassVar, Final, TypeAlias
 
 from pydantic import Field
@@ -465,9 +466,9 @@ class ScheduledMachine(TolerantObject):
 
     @classmethod
     def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
-        """Keep the slot of the schedule's own claim, which is named `<slot>-<hash>`, so that the claim stays."""
+        """Keep the slot whose claim the status names, as `<slot>-<hash>`, so that its machine stays on."""
         del metadata
         match status.get("claimRef"):
-            case {"call": Call.SCHEDULE, "name": str(name)}:
-                return {"schedule": {}, "slotRef": {"name": name.rpartition("-")[0] or name}}
+            case {"name": str(name)} if found := re.fullmatch(r"(.+)-[0-9a-f]{8}", name):
+                return {"schedule": {}, "slotRef": {"name": found[1]}}
         return {"schedule": {}}
