@@ -47,9 +47,9 @@ def current_requests(
     live = find_owning_claim(claim for claim in claims if claim.wants_machine)
     is_valid = live is not None and not any(invalid_claim_fields(live))
     is_applied = live and is_valid and live.is_applied and source_of(live) in {MANUAL, ADOPTION}
-    # An expired claim is not recorded, so it sets *on* again if a user extends it.
     sets_on = live and is_applied and not On(live.spec.expires_at).is_over(now)
-    if live and is_applied and ((sets_on and live is not recorded) or (record.on and record.on.applied)):
+    is_new = live and (live is not recorded or live.spec.expires_at != record.claim_expires_at)
+    if live and is_applied and ((sets_on and is_new) or (record.on and record.on.applied)):
         on = On(live.spec.expires_at, live.spec.requested_by or "", applied=_claim_key(slot, live))
         record = replace(record, on=on) if source_of(live) is MANUAL else replace(record, adopted=True)
     record = _without_ended(record, now)
@@ -59,8 +59,10 @@ def current_requests(
         recorded = live
     elif recorded and (recorded.deleting or recorded.phase is not ClaimPhase.FAILED):
         recorded = None
-    is_needed = record.has_requests or sets_on  # Otherwise an applied claim would set *on* again after `unclaim`.
-    return replace(record, claim=_claim_key(slot, recorded) if recorded and is_needed else "")
+    # With `sets_on`, an unrecorded claim would set *on* again after `unclaim`.
+    if recorded and (record.has_requests or sets_on):
+        return replace(record, claim=_claim_key(slot, recorded), claim_expires_at=recorded.spec.expires_at)
+    return replace(record, claim="", claim_expires_at=None)
 
 
 def is_recorded(slot: Node, claim: NodeClaim) -> bool:

@@ -94,6 +94,8 @@ class StoredRequests(RecordWithDefaults):
     """The machine stays on until its first power test has passed."""
     claim: Text = ""
     """`<slot UID>/<claim UID>` of the claim that serves these requests. They end if a user deletes it."""
+    claim_expires_at: Time | None = None
+    """The last known `spec.expiresAt` of that claim. A user who changes it sets *on* again."""
     retry_after: Text = ""
     """The UID of the last finished claim when a user made a request. Its backoff does not delay the next claim."""
 

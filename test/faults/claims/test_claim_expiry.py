@@ -1,4 +1,4 @@
-"""A claim with `spec.expiresAt` ends at that time, as if the user had deleted it.
+"""A claim with `spec.expiresAt` requests its machine until that time.
 
 The tests run on virtual time, where a boot takes about a minute.
 """
@@ -6,6 +6,7 @@ The tests run on virtual time, where a boot takes about a minute.
 from datetime import timedelta
 
 import pytest
+from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE
 from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook
@@ -13,6 +14,8 @@ from virtual.request_hooks import RequestHook
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, NodeClaim
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.script_claims import ScriptRequest
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -72,6 +75,20 @@ def test_expiry_extended_just_before_deletion_keeps_claim(cluster):
     assert not cluster.refetch(claim).deleting
     assert names.ANNOTATION_END_REASON not in cluster.refetch(claim).metadata.annotations
     assert cluster.commands() == ["on"]
+    assert_completes(cluster, ["on", "off"])
+
+
+@pytest.mark.parametrize("command", [None, "unclaim m", "claim m --for 1m"])
+def test_new_expiry_counts_while_another_request_has_kept_the_claim(cluster, command):
+    cluster.add_machine(boot_seconds=3)
+    claim = expiring_claim(cluster, 30)
+    ScriptRequest(Actor(cluster.client, cluster.clock), cluster.slot()).renew()
+    cluster.run(40)
+    if command:
+        run_cli(cluster, command)
+    set_expiry(cluster, claim, LIFETIME_SECONDS)
+    cluster.run(LIFETIME_SECONDS - 30)
+    assert cluster.refetch(claim).wants_machine
     assert_completes(cluster, ["on", "off"])
 
 
