@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.util.time_zones import format_in_zone
 
@@ -16,7 +15,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
 
 _MAX_NAME_LENGTH: Final = 256
-"""The limit of a NodeClaim's `spec.requestedBy`."""
+"""The limit of `spec.requestedBy`, where a new claim repeats the name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +24,7 @@ class Actor:
 
     Attributes:
         client: Sends requests with the credentials that the action is authorized with.
-        name: Recorded on the claims, reclaims and freezes that the actor creates. Empty to record no name.
+        name: Recorded on the requests, reclaims and freezes that the actor creates. Empty to record no name.
         zone: The time zone of times in messages. None uses this computer's.
     """
 
@@ -33,7 +32,6 @@ class Actor:
     clock: Clock
     name: str = ""
     zone: tzinfo | None = None
-    settings: Settings = field(default_factory=Settings)
 
     @property
     def recorded_name(self) -> str:

@@ -15,7 +15,7 @@ from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.program import for_terminal
-from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
+from homelab_autoscaler.cli.settings_flags import parse_seconds
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.requests import StoredRequests
@@ -63,7 +63,7 @@ class Goal:
 
 def actor_for(cluster: Cluster) -> Actor:
     """Return the actor for the kubeconfig's user."""
-    return Actor(cluster.client, cluster.clock, settings=read_settings(flag_values={}))
+    return Actor(cluster.client, cluster.clock)
 
 
 def print_outcome(outcome: Outcome) -> None:

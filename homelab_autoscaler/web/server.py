@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from aiohttp.typedefs import Handler
 
     from homelab_autoscaler.runtime import Manager
-    from homelab_autoscaler.settings import Settings
 
 SECURITY_HEADERS: Final = {
     "Content-Security-Policy": (
@@ -102,9 +101,7 @@ class WebServer(HttpServer):
         return self._certificates.expiry() if self._certificates else {}
 
 
-def serve_web_ui(
-    manager: Manager, settings: Settings, address: str, routes: Sequence[web.RouteDef], exposure: Exposure
-) -> WebServer:
+def serve_web_ui(manager: Manager, address: str, routes: Sequence[web.RouteDef], exposure: Exposure) -> WebServer:
     """Add the web UI to a manager that has not started yet. Every replica serves it once its caches have synced.
 
     On a loopback address without a forward-auth proxy, it is read-only and has no login.
@@ -117,7 +114,7 @@ def serve_web_ui(
     certificates = None
     if exposure.proxy or not _is_loopback(address):
         own_name = manager.client.create_json(SelfSubjectReview, {}, namespace=None).status.user_info.username
-        cluster = ClusterAccess(Reviewer(manager.client, manager.clock), manager.clock, settings, own_name)
+        cluster = ClusterAccess(Reviewer(manager.client, manager.clock), manager.clock, own_name)
         cluster.check_permissions()
         storage = load_session_storage(manager.client, exposure.namespace)
         proxy, namespace = exposure.proxy, exposure.namespace

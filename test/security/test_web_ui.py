@@ -25,7 +25,6 @@ from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import Client, ForbiddenError, MergePatch, SystemClock, load_config
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview, ServiceAccount
 from homelab_autoscaler.runtime.recorder import CoreEvent
-from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.web.auth.delegation import DelegatedUser, delegated_client
@@ -454,7 +453,7 @@ def test_shared_service_account_sends_only_what_the_user_could_send(cluster):
         "verbs": ["create", "delete", "get", "patch"],
     }
     clock = SystemClock()
-    access = ClusterAccess(Reviewer(cluster.client, clock), clock, Settings(), "operator")
+    access = ClusterAccess(Reviewer(cluster.client, clock), clock, "operator")
     metadata = {"name": "shared", "annotations": {ANNOTATION_RECLAIM_DISABLED: "uid"}}
     spec = {"slotRef": {"name": "shared-slot"}, "schedule": ALWAYS_CLOSED, "enabled": False}
     cluster.client.create_json(ScheduledMachine, {"metadata": metadata, "spec": spec}, POOLS_NAMESPACE)
@@ -480,7 +479,7 @@ def test_shared_service_account_sends_only_what_the_user_could_send(cluster):
 
 def test_forward_auth_user_is_not_offered_what_the_service_account_may_not_do(cluster):
     clock = SystemClock()
-    access = ClusterAccess(Reviewer(cluster.client, clock), clock, Settings(), "operator")
+    access = ClusterAccess(Reviewer(cluster.client, clock), clock, "operator")
     user = DelegatedUser(access, OPERATOR_NAMESPACE, {"user": "root", "groups": ["system:masters"]})
     capi_machine = ScheduledMachine.model_validate({"metadata": {"name": "capi"}, "spec": {"schedule": ALWAYS_CLOSED}})
     assert [user.may(action, capi_machine) for action in (Action.RECLAIM, Action.RETURN)] == [False, True]

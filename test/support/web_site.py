@@ -35,7 +35,7 @@ def serve_with_sign_in(plane):
     with connected(str(plane.kubeconfig)) as (client, _, clock):
         recorder = EventRecorder(CoreSink(client, clock, "homelab-autoscaler", "test"), clock)
         source = replace(standalone_source(client, None, clock, Settings()), recorder=recorder)
-        cluster = ClusterAccess(Reviewer(client, clock), clock, Settings(), "operator")
+        cluster = ClusterAccess(Reviewer(client, clock), clock, "operator")
         auth = SignInAuth(cluster, load_session_storage(client, "default"), "default")
         server = WebServer("127.0.0.1:0", WebUI(source).routes, auth)
         with run_in_thread(source.cache.run) as stop, run_in_thread(recorder.run), run_in_thread(server.run):

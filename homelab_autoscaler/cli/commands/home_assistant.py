@@ -125,7 +125,7 @@ def home_assistant(
             Broker(*address, credentials),
             Topics(cluster_name or cluster_uid[:8], discovery_prefix, cluster_uid),
             DeviceReader(settings, switch or ()),
-            CommandRunner(Actor(cluster.client, cluster.clock, ACTOR_NAME, settings=settings), duration),
+            CommandRunner(Actor(cluster.client, cluster.clock, ACTOR_NAME), duration),
         )
         _run(bridge, cache, health_address)
 

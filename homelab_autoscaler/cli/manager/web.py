@@ -90,7 +90,7 @@ def add_web_ui(manager: Manager, settings: Settings, flags: WebFlags, own_namesp
     server, bound_address = bind_web_ui(
         flag="--web-address",
         address=flags.address,
-        create_server=lambda listen_address: serve_web_ui(manager, settings, listen_address, routes, exposure),
+        create_server=lambda listen_address: serve_web_ui(manager, listen_address, routes, exposure),
     )
     log.info("serving the web UI", address=bound_address, path=DASHBOARD)
     return server

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.runtime import Clock
-    from homelab_autoscaler.settings import Settings
 
 _log = structlog.get_logger("homelab_autoscaler.web")
 
@@ -49,7 +48,6 @@ class ClusterAccess:
 
     reviewer: Reviewer
     clock: Clock
-    settings: Settings
     operator_name: str
 
     def client_for(self, token: str) -> Client:
@@ -111,7 +109,7 @@ class ClusterUser(User):
     def actor(self, zone: tzinfo | None = None) -> Iterator[Actor]:
         """Yield an actor with its own connections, and close them afterwards."""
         with closing(self._connect()) as client:
-            yield Actor(client, self._cluster.clock, self.name, zone, self._cluster.settings)
+            yield Actor(client, self._cluster.clock, self.name, zone)
 
     def _is_allowed(self, access: Access | str) -> bool:
         return self._cluster.reviewer.is_allowed(self._subject, access)

@@ -27,7 +27,6 @@ from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
 from homelab_autoscaler.runtime import Client, Manager, ManagerOptions, SystemClock, load_config
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.runtime.errors import ForbiddenError, TransportError
-from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.web import sign_in_codes
 from homelab_autoscaler.web.auth import csrf_field, current_user
 from homelab_autoscaler.web.auth.base import UnsafeAddressError
@@ -79,7 +78,7 @@ def replica(cluster, **exposure):
     def try_to_serve():
         routes = [web.get("/live", streams.serve), web.get("/{path:.*}", describe)]
         with contextlib.suppress(UnsafeAddressError, ForbiddenError):  # A real API server applies roles with a delay.
-            servers.append(serve_web_ui(manager, Settings(), ":0", routes, Exposure(OPERATOR_NAMESPACE, **exposure)))
+            servers.append(serve_web_ui(manager, ":0", routes, Exposure(OPERATOR_NAMESPACE, **exposure)))
         return bool(servers)
 
     eventually(try_to_serve, TIMEOUT_SECONDS, what="the server has started")
