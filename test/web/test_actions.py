@@ -18,7 +18,9 @@ from homelab_api.meta import format_time
 from homelab_autoscaler.actions import schedules
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
+from homelab_autoscaler.claim.sources import MANUAL, SCRIPT
 from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.lifecycle.requests import MachineRequest
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import Off, On, StoredRequests
@@ -82,8 +84,8 @@ def add_pod(homelab, machine):
         ),  # Cluster Autoscaler has claimed it.
         (
             "machine/homelab/rack-2",
-            [*POWER_ON, "Power off (release)…", "Keep off…", "Reclaim…"],
-        ),  # A user has claimed it.
+            [*POWER_ON, "Release…", "Keep off…", "Reclaim…"],
+        ),  # A user has claimed it, and a command is running.
         ("machine/homelab/rack-4", [*POWER_ON, "Keep off…", "Reclaim…"]),
         ("machine/homelab/desk-1", [*POWER_ON, "Keep off…", "Reclaim…", "Open the schedule…", "Skip the next window…"]),
         ("machine/homelab/desk-2", ["Keep off…", "Return"]),
@@ -225,12 +227,24 @@ def test_extension_is_not_applied_on_top_of_one_from_another_replica(homelab, al
     assert hours_until(override(homelab, machine).partition("/")[0]) == 4
 
 
+def test_release_promises_no_power_off_while_another_request_counts(homelab, alice, machine):
+    add_pod(homelab, machine)
+    add_claim(homelab, machine)
+    homelab.request(machine, MachineRequest(MANUAL), MachineRequest(SCRIPT, "cron"))
+    alice.act(f"machines/homelab/{machine}/claim")
+    preview = alice.preview(f"machines/homelab/{machine}/release").json
+    assert (preview["effect"].endswith("stays on for a command (cron)."), preview["pods"]) == (True, None)
+    homelab.request(machine, MachineRequest(MANUAL))
+    assert alice.act(f"machines/homelab/{machine}/release", {"revision": preview["revision"]}).status == 409
+
+
 def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, machine):
     add_schedule(homelab, machine, is_open=True)
     add_pod(homelab, machine)
     key = f"machine/homelab/{machine}"
     text, url = alice.open_form(wait_for_menu(homelab, alice, key, "Skip this window…")["Skip this window…"])
     assert (f"homelab/on-{machine}" in text, override(homelab, machine)) == (True, None)
+    assert "It stays on while a user requests it" in text
     alice.submit(url)
     skipped = override(homelab, machine)
     alice.submit(url)

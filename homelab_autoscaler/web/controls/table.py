@@ -108,6 +108,7 @@ _RECLAIMED: Final = (
     "The machine leaves the cluster immediately and the operator does not power it on or off until it is returned. "
     "Its pods are deleted with a grace period of one second, ignoring PodDisruptionBudgets."
 )
+_RELEASED: Final = "The user's request, or the machine's adoption, ends."
 _RETURNED: Final = "The machine can be claimed again."
 _NOT_RECLAIMED: Final = NotOffered("is not reclaimed")
 _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
@@ -127,10 +128,7 @@ def _claim_obstacle(machine: MachineTarget) -> str:
         (slot.deleting, "is being deleted"),
         (objects.reclaim is not None, "is reclaimed. Return it first"),
         (slot.status.display_status is DisplayStatus.UNMANAGED, "is not managed. Correct its slot first"),
-        (
-            why_claim_rejected(slot, objects.group),
-            "stays off during the power cut. Try again when its pool has resumed",
-        ),
+        (why_claim_rejected(slot, objects.group), "is in a power cut. Try again when its pool has resumed"),
         (machine.schedule and machine.schedule.state.kill_switch, "has a schedule whose spec.killSwitch is true"),
     )
     return next((text for applies, text in obstacles if applies), "")
@@ -155,9 +153,11 @@ def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
     slot = machine.obj
     if machine.keep_off or not machine.stored.is_releasable:  # A release would also end the keep-off.
         return NotOffered("has no request that a user can release")
-    effect = f"{_describe_shutdown(slot, by_user=False)} It stays on while another request counts."
+    if others := ", ".join(machine.other_requesters):
+        return Offer("Release", f"{_RELEASED} The machine stays on for {others}.")
     if machine.claim is None or why_stays_on(slot, by_user=False):
-        return Offer("Release", "The user's request, or the machine's adoption, ends.")
+        return Offer("Release", _RELEASED)
+    effect = f"{_describe_shutdown(slot, by_user=False)} It stays on while another request counts."
     return Offer("Power off (release)", effect, lambda actor: pods_to_evict(actor, slot))
 
 
@@ -271,7 +271,8 @@ def _offer_skip(schedule: ScheduleTarget) -> Offer | NotOffered:
 
 
 def _offer_closing(schedule: ScheduleTarget, label: str, effect: str) -> Offer:
-    unless = " It stays on if a pod or a claim needs it." if schedule.obj.spec.allows_claims_outside_windows else ""
+    who = "a pod or a user" if schedule.obj.spec.allows_claims_outside_windows else "a user"
+    unless = f" It stays on while {who} requests it." if schedule.obj.spec.slot_ref else ""
     return Offer(
         label, f"{effect} {_describe_shutdown(schedule.slot, by_user=False)}{unless}", _scheduled_pods(schedule)
     )

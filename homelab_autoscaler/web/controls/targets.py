@@ -10,6 +10,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, POWER_TEST
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
@@ -139,6 +140,12 @@ class MachineTarget:
         return StoredRequests.read(self.obj)
 
     @property
+    def other_requesters(self) -> list[str]:
+        """Who keeps the machine on after a release."""
+        released = {MANUAL.call, ADOPTION.call, POWER_TEST.call}
+        return [one.requester for one in self.obj.status.requests if not (one.overruled_by or one.source in released)]
+
+    @property
     def keep_off(self) -> Off | None:
         """The keep-off that is in effect, or None."""
         return find_keep_off(self.obj, self.at)
@@ -151,6 +158,7 @@ class MachineTarget:
             self.obj.uid,
             claim and claim.uid,
             (stored.on, stored.adopted, stored.untested),  # Running commands change their entries all the time.
+            stored.is_releasable and bool(self.other_requesters),
             reclaim and (reclaim.uid, reclaim.deleting),
             self.keep_off,
         )
