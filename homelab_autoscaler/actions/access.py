@@ -77,12 +77,6 @@ def required_access(action: Action, target: KubeObject) -> tuple[Access, ...]:
     resource = kind.resource
     # RBAC cannot restrict `create` by name.
     return tuple(
-        Access(
-            verb,
-            resource.group,
-            resource.plural,
-            target.namespace,
-            name="" if verb == "create" else target.name,
-        )
+        Access(verb, resource.group, resource.plural, target.namespace, "" if verb == "create" else target.name)
         for verb in verbs
     )

@@ -134,35 +134,38 @@ def release(actor: Actor, slot: Node, *, only_on: bool = False) -> Outcome:
         state = "is not claimed by a user"
     else:
         state = "is no longer kept off" if change.before.off and not only_on else "is released"
+    outcome = Outcome([f"{slot.name} {state}"], written=change.slot)
     if remaining:
-        messages = [f"{slot.name} {state}, and is still requested by:", *(f"  {entry}" for entry in remaining)]
-        messages.append(f"to power it off anyway, run `homelab-autoscaler keep-off {slot.name}`")
-        summary = f"{slot.name} {state}, and is still requested by {'; '.join(remaining)}"
-    else:
-        result = f", and will be {describe_power_off(slot, force=False, by_user=False)}"
+        outcome.summary = f"{slot.name} {state}, and is still requested by {'; '.join(remaining)}"
+        outcome.messages = [
+            f"{slot.name} {state}, and is still requested by:",
+            *(f"  {entry}" for entry in remaining),
+            f"to power it off anyway, run `homelab-autoscaler keep-off {slot.name}`",
+        ]
+    elif change.slot.status.phase not in {SlotPhase.OFF, SlotPhase.RECLAIMED}:
+        outcome.messages[0] += f", and will be {describe_power_off(slot, by_user=False)}"
         if slot.spec.probe is None and (pool := find_pool(actor.client, slot)) and pool.reports_connected_autoscaler:
-            result += ", unless it runs pods"
-        summary = f"{slot.name} {state}{'' if change.slot.status.phase is SlotPhase.OFF else result}"
-        messages = [summary]
-    outcome = Outcome(messages, written=change.slot, summary=summary)
+            outcome.messages[0] += ", unless it runs pods"
     outcome.warn(frozen_pool_warning(actor, slot))
     return outcome
 
 
 def _remaining_requests(actor: Actor, change: Change) -> list[str]:
     """Describe the requests after a change. The slot's status may not show the stored ones yet."""
-    record = change.after
-    stored = [MachineRequest(SCRIPT, script.by) for key, script in record.scripts.items() if key != ENDED_SCRIPTS]
-    stored += [MachineRequest(ADOPTION)] * record.adopted + [
-        MachineRequest(POWER_TEST, "not run yet")
-    ] * record.untested
-    derived = (
-        entry for entry in change.slot.status.requests if SOURCES.get(entry.source) not in {*FROM_USERS, ADOPTION}
+    record, reported = change.after, change.slot.status.requests
+    stored = (
+        *(MachineRequest(SCRIPT, script.by) for key, script in record.scripts.items() if key != ENDED_SCRIPTS),
+        *([MachineRequest(ADOPTION)] if record.adopted else ()),
+        *([MachineRequest(POWER_TEST, "not run yet")] if record.untested else ()),
     )
-    # The setting that has just been cleared may be what overrules a request.
-    counted = [entry for entry in derived if not entry.overruled_by or change.before.off != record.off]
-    entries = (*(request.to_status() for request in stored), *counted)
-    return [describe_request(entry.model_copy(update={"overruled_by": ""}), actor.format_time) for entry in entries]
+    entries = (
+        *(request.to_status() for request in stored),
+        *(entry for entry in reported if SOURCES.get(entry.source) not in {*FROM_USERS, ADOPTION}),
+    )
+    # The setting that has just been cleared may be what overrules a source.
+    overruled = {entry.source for entry in reported if entry.overruled_by and change.before.off == record.off}
+    counted = (entry.model_copy(update={"overruled_by": ""}) for entry in entries if entry.source not in overruled)
+    return [describe_request(entry, actor.format_time) for entry in counted]
 
 
 def keep_off(actor: Actor, slot: Node, until: datetime | None, *, force: bool = False) -> Outcome:

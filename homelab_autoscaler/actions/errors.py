@@ -14,4 +14,4 @@ class InvalidInputError(ActionError):
 
 
 class NotClaimedError(ActionError):
-    """The machine has no claim to release."""
+    """The machine has no request at all, so there is nothing to release."""

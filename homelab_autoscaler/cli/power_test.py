@@ -123,7 +123,7 @@ class PowerCycleRunner:
             if was_running:
                 self._power_off(test)
             self._annotate_slot(replace(test, boots=True))
-            claim = self._wait_for("the operator claims the machine", self._find_new_claim)
+            claim = self._wait_for("the operator claims the machine", self._find_claim)
             boot_steps = self._wait_until_ready(claim)
             must_boot_again = False
             self._print_node_retention()  # The boot may have revealed local storage.
@@ -355,10 +355,10 @@ class PowerCycleRunner:
         self._echo(for_terminal(line))
 
     def _find_ready_claim(self) -> NodeClaim | None:
-        claim = self._find_new_claim()
+        claim = self._find_claim()
         return claim if claim and claim.phase is ClaimPhase.READY else None
 
-    def _find_new_claim(self) -> NodeClaim | None:
+    def _find_claim(self) -> NodeClaim | None:
         """Return the active claim, or None while the test waits for it. Raise CommandError if it will not come."""
         state, name = self._read_slot_state(), self._slot.name
         last, earlier = state.slot.status.last_claim, self._slot.status.last_claim

@@ -11,6 +11,7 @@ import typer
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.freezes import frozen_pool_warning
 from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.claim.sources import SCRIPT
 from homelab_autoscaler.cli import child_process
 from homelab_autoscaler.cli.connection import is_temporary
 from homelab_autoscaler.cli.errors import CommandError, warn
@@ -56,10 +57,11 @@ class ScriptClaim:
         return self._goal.progress(read_pool_snapshot(cluster.client, slot.namespace, cluster.clock))
 
     def extend(self) -> None:
-        """Renew the request while the command runs. Warn once if that keeps failing."""
-        name, problem = self.slot.name, ""
+        """Renew the request while the command runs. Warn once if that keeps failing, or the request is overruled."""
+        name = self.slot.name
         try:
-            self._request.renew()
+            reported = self._request.renew().status.requests
+            problem = next((entry.overruled_by for entry in reported if entry.source == SCRIPT.call), "")
         except (ActionError, ApiError) as error:
             problem = str(error).rstrip(".")
         had_warned = self._failures > 1

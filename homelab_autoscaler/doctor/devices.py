@@ -56,9 +56,8 @@ def check_power_control(state: DoctorState) -> Iterator[Finding]:
         if result.outcome is ProbeOutcome.INCOMPLETE and not has_passed_test(slot):
             command = f"homelab-autoscaler power test {slot.name}"
             yield check.skipped(f"The power command was not checked. To test it, run `{command}`.", name)
-    waiting = {(slot.namespace, slot.name) for slot in state.slots if StoredRequests.read(slot).untested}
     for slot in state.slots:
-        if (slot.namespace, slot.name) in waiting:
+        if StoredRequests.read(slot).untested:
             fix = f"While you can reach its power button, run `homelab-autoscaler power test {slot.name} --yes`."
             yield check.warning("The machine stays on until a power test passes.", state.name_of(slot), fix=fix)
 

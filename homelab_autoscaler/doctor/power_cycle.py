@@ -97,8 +97,11 @@ def _power_off_blockers(client: Client, slot: Node) -> Iterator[str]:
 
 def _slots_under_test(client: Client, slot: Node) -> list[str]:
     """Return the names of the pool's slots that are being tested or are still booting after a test."""
-    pool = (other for other in client.list(Node, slot.namespace).items if other.group == slot.group)
-    return [other.name for other in pool if is_under_test(other)]
+    return [
+        other.name
+        for other in client.list(Node, slot.namespace).items
+        if other.group == slot.group and is_under_test(other)
+    ]
 
 
 def _node_blockers(client: Client, node: CoreNode) -> Iterator[str]:

@@ -146,8 +146,13 @@ def device_messages(
     # A switch that is being removed still reads its key.
     positions: dict[str, str | None] = dict.fromkeys(Switch)
     positions |= {switch: ON if is_on else OFF for switch, is_on in device.switches.items()}
-    state: JsonObject = {**device.sensors, **positions, "last_command": last_command or {"result": None, "at": None}}
-    state |= {_KEEP_OFF_HOURS: device.keep_off_hours, "request_list": [to_json(entry) for entry in device.requests]}
+    state: JsonObject = {
+        **device.sensors,
+        **positions,
+        "last_command": last_command or {"result": None, "at": None},
+        _KEEP_OFF_HOURS: device.keep_off_hours,
+        "request_list": [to_json(entry) for entry in device.requests],
+    }
     return {topics.state(device.id): json.dumps(state), topics.config(device.id): json.dumps(_config(topics, device))}
 
 

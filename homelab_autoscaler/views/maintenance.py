@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.claim.sources import MAINTENANCE, current_sources
 from homelab_autoscaler.maintenance.plan import next_wake, plan_wakes, upgrade_wait_end
-from homelab_autoscaler.maintenance.record import is_wake
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.views.models import MaintenanceReport
 
@@ -24,20 +24,21 @@ def maintenance_report(
     `others` are the other slots of the pool. They are read only if the wake is due, to find out whether it has to wait.
     """
     claim, now = snapshot.owning_claim, snapshot.now
-    running = claim if claim is not None and claim.wants_machine and is_wake(claim) else None
-    if running is None and (snapshot.group is None or snapshot.group.spec.maintenance is None):
+    running = claim is not None and claim.wants_machine and MAINTENANCE in current_sources(claim)
+    if not running and (snapshot.group is None or snapshot.group.spec.maintenance is None):
         return None
     wake = next_wake(snapshot, settings)
     if wake is not None and wake.should_start(now):
         wake = plan_wakes([snapshot, *others], settings)[snapshot.slot.name]
     is_due = wake is not None and wake.at is not None and wake.at <= now
     record = MaintenanceRecord.read(snapshot.slot)
+    ends = (entry.until for entry in snapshot.slot.status.requests if entry.source == MAINTENANCE.call)
     return MaintenanceReport(
         next_at=None if wake is None or is_due else wake.at,
         due=is_due,
         blocked_by=(wake.blocked_by or None) if wake else None,
-        running=running is not None,
-        ends_at=next((entry.until for entry in running.status.requests), None) if running else None,
+        running=running,
+        ends_at=next(ends, None) if running else None,
         extended_until=upgrade_wait_end(snapshot) if running else None,
         failed=record is not None and record.failures > 0,
     )

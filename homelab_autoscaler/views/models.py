@@ -189,6 +189,7 @@ class ClaimReport(JsonView):
     deadline_at: datetime | None
     """The boot deadline. Null once the boot has ended."""
     expires_at: datetime | None
+    """Set only in a NodeClaim that a user has applied. The machine's `requests` have the end of each request."""
     energy: Figures
 
 

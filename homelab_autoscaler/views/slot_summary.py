@@ -13,9 +13,7 @@ from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import DisplayStatus, Group, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
-from homelab_autoscaler.claim.sources import (
-    describe_requester,
-)
+from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.power_status import wording

@@ -9,18 +9,11 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from homelab_api.meta import parse_duration
-from homelab_api.v2alpha1 import (
-    DisplayStatus,
-    Group,
-    Node,
-    NodeClaim,
-    SlotCondition,
-    SlotPhase,
-)
+from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, SlotCondition, SlotPhase
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.errors import NotClaimedError
 from homelab_autoscaler.actions.times import parse_future_time
-from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, current_sources, describe_requester
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, POWER_TEST, current_sources, describe_requester
 from homelab_autoscaler.cli import child_process, script
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
@@ -48,6 +41,7 @@ from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots
+from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.power_off import why_stays_on
@@ -196,8 +190,7 @@ def unclaim(
     force: Annotated[
         bool,
         typer.Option(
-            "--force",
-            help="Like `keep-off`, but do not wait for use or PodDisruptionBudgets. Can lose data.",
+            "--force", help="Like `keep-off`, but do not wait for use or PodDisruptionBudgets. Can lose data."
         ),
     ] = False,
     _yes: Annotated[bool, typer.Option("--yes", "-y", hidden=True)] = False,  # Existing scripts pass it.
@@ -242,12 +235,15 @@ def _release_goal(slot: Node) -> Goal:
     reason = why_stays_on(slot, by_user=False)
 
     def is_reached(machine: MachineObjects) -> bool:
-        status, claim = machine.slot.status, machine.claim
-        if any(entry.source == MANUAL.call for entry in status.requests) and not StoredRequests.read(machine.slot).on:
-            return False
+        claim, record = machine.claim, StoredRequests.read(machine.slot)
         if claim is not None and claim.wants_machine:
-            cleared = ADOPTION in current_sources(claim) and not StoredRequests.read(machine.slot).adopted
-            return any(not entry.overruled_by for entry in status.requests) and not cleared
+            exists = {
+                MANUAL: record.on,
+                ADOPTION: record.adopted,
+                POWER_TEST: record.untested or is_under_test(machine.slot),
+            }
+            is_current = all(exists.get(source, True) for source in current_sources(claim))
+            return is_current and any(not entry.overruled_by for entry in machine.slot.status.requests)
         return claim is None if reason else _is_off(machine)
 
     def describe(snapshot: PoolSnapshot) -> str:

@@ -22,9 +22,7 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
-from homelab_autoscaler.claim.sources import (
-    describe_requester,
-)
+from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
@@ -89,7 +87,7 @@ def explain_slot(
         settings: The operator's settings.
         commands: Builds the suggested commands.
         schedule_text: The state of the slot's schedule, or "" if it has none.
-        closed_schedule: Why the schedule forbids a claim now, or None if it allows one.
+        closed_schedule: Why the schedule overrules requests now, or None.
         others: The other slots of the pool. They are read only if a maintenance wake is due.
     """
     status = _current_status(snapshot, settings)
@@ -127,8 +125,8 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
     """Return one or two sentences about what the machine is doing, and why."""
     claim, reclaim = snapshot.owning_claim, snapshot.reclaim
     requested = f"{describe_requester(claim)} requested it" if claim else ""
-    if claim and claim.status.requests and not snapshot.slot.status.requests:  # For example, during a freeze.
-        requested = "its claim has not been released yet"
+    if claim and claim.status.requests and all(entry.overruled_by for entry in snapshot.slot.status.requests):
+        requested = "its claim has not been released yet"  # For example, during a freeze.
     unclaimed = _why_unclaimed(snapshot)
     blocker = sentence(blocking_message(snapshot, settings))
     is_on = snapshot.power is PowerState.ON
@@ -286,7 +284,10 @@ def _actions(
     yield from actions_against_use(snapshot)
     if activity.reported_wait(slot) and not snapshot.is_host:
         # With `suggest`, the web UI would replace this with its release button, which does not force.
-        yield Action("Power it off anyway, which can lose unsaved work", commands.own("unclaim", slot.name, "--force"))
+        yield Action(
+            "Power it off anyway and keep it off, which can lose unsaved work",
+            commands.own("unclaim", slot.name, "--force"),
+        )
     if snapshot.is_reclaimable:
         yield commands.suggest("Take the machine out of the cluster for its owner", "reclaim", slot.name)
 
@@ -296,7 +297,7 @@ def _claim_actions(
 ) -> Iterator[Action]:
     slot, stored = snapshot.slot, snapshot.stored_requests
     if snapshot.keep_off:
-        yield commands.suggest("Allow claims again", "keep-off", slot.name, "--undo")
+        yield commands.suggest("End the keep-off", "keep-off", slot.name, "--undo")
     elif closed_schedule is not None and closed_schedule.kill_switch:
         yield Action("To allow claims again, set spec.killSwitch of the ScheduledMachine to false", None)
     elif why_claim_rejected(slot, snapshot.group):
@@ -304,7 +305,7 @@ def _claim_actions(
     elif not (stored.on and snapshot.live_claim):
         is_off = status in {DisplayStatus.OFF, DisplayStatus.UNKNOWN}
         yield commands.suggest("Power the machine on" if is_off else "Keep the machine on", "claim", slot.name)
-    if stored.is_releasable:
+    if stored.is_releasable and not snapshot.keep_off:  # `unclaim` would also end the keep-off.
         yield commands.suggest("Release the machine", "unclaim", slot.name)
     if snapshot.live_claim and not (snapshot.keep_off or why_stays_on(slot)):
         forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE

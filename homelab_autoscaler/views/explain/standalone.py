@@ -44,5 +44,5 @@ def actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuil
         yield Action("If the machine works, correct spec.probe", commands.kubectl_on("edit", slot))
     awaits_user = any(entry.reason in {LEFT_ON, POWERED_ON_MANUALLY, PROBE_FAILED} for entry in slot.status.conditions)
     if status is DisplayStatus.KEPT_ON and awaits_user and not why_stays_on(slot):
-        description = f"Power it off{power_off_caveat(slot)}, and allow claims again in 10 minutes"
+        description = f"Power it off{power_off_caveat(slot)}, and keep it off for 10 minutes"
         yield commands.suggest(description, "keep-off", slot.name, "--for", "10m")

@@ -10,11 +10,13 @@ from typer.testing import CliRunner
 from homelab_api import names
 from homelab_api.conditions import find_condition
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as explain_command
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -177,3 +179,14 @@ def test_power_off_is_not_promised_for_owners_machine_without_kubelet(cluster, e
     cluster.create_claim()
     cluster.run(5)
     assert "power it off only if its kubelet is running" in explain("m")
+
+
+def test_requests_that_a_keep_off_overrules_are_neither_the_reason_nor_offered_for_release(cluster, explain):
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
+    cluster.run(2)
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off(), adopted=True).to_annotation())
+    cluster.run(2)
+    output = explain("m")
+    assert "its claim has not been released yet" in output
+    assert ("keep-off m --undo" in output, "unclaim" in output) == (True, False)

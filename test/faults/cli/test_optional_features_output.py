@@ -144,3 +144,17 @@ def test_invalid_maintenance_window_is_shown_in_status(cluster, cli):
     cluster.apply_group(maintenance={"timezone": "Mars/Base"})
     cluster.run(1)
     assert 'spec.maintenance.timezone: "Mars/Base" is not a known time zone' in cli("status")
+
+
+def test_maintenance_wake_keeps_its_own_end_when_a_user_claims_the_machine(cluster, cli):
+    def wake():
+        return json.loads(cli("status", "-o", "json"))["machines"][0]["maintenance"]
+
+    cluster.apply_group(maintenance={"afterOff": "5m", "duration": "5m"})
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready", step=10)
+    ends_at = wake()["endsAt"]
+    cli("claim", "m", "--for", "2h")
+    cluster.run(5)
+    assert (wake()["running"], wake()["endsAt"]) == (True, ends_at)
+    cluster.run(300)
+    assert (wake()["running"], wake()["endsAt"]) == (False, None)

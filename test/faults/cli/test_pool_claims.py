@@ -79,6 +79,12 @@ def test_unclaim_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluste
     assert "job" in [pod.name for pod in cluster.pods() if not pod.deleting]
 
 
+def test_for_and_until_cannot_be_combined(cluster):
+    add_machines(cluster, "m")
+    with pytest.raises(UsageError, match="cannot be used together"):
+        claim(pool="pool", duration="2h", until="18:00")
+
+
 def test_pool_claim_is_released_after_a_failed_boot(cluster):
     add_machines(cluster, "m")
     cluster.set_power_script("on", "m", code=1, commands_sent=0)

@@ -139,6 +139,14 @@ class TestLostClaim:
         assert capsys.readouterr().err.count("Warning: cannot extend") == 1
         assert cluster.commands() == ["on", "off"]
 
+    def test_script_warns_while_a_kill_switch_overrules_it(self, cluster, capsys):
+        add_machine(cluster)
+        request = start(cluster)
+        for is_on, message in ((True, "kill switch of its schedule is on"), (False, "m is claimed again")):
+            cluster.apply_schedule(schedule={"windows": [{"from": "20:00", "to": "21:00"}]}, killSwitch=is_on)
+            work(cluster, 30, request)
+            assert capsys.readouterr().err.count(message) == 1
+
     @pytest.mark.parametrize("outage", [240, PAST_EXPIRY])
     def test_running_machine_is_claimed_again_after_an_api_outage(self, cluster, capsys, outage):
         add_machine(cluster)

@@ -8,7 +8,11 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.actions import reclaims
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.script_claims import ScriptRequest
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
+from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = pytest.mark.faults
 
@@ -91,6 +95,30 @@ def test_claim_and_unclaim_while_the_operator_is_down_leave_a_needed_machine_on(
     cluster.run(10)
     cluster.start()
     assert_undisturbed(cluster, need)
+
+
+def test_wait_does_not_end_for_the_power_test_that_unclaim_has_cleared(cluster, cli):
+    add_machine(cluster, on=True)
+    cluster.annotate(cluster.slot(), StoredRequests(untested=True).to_annotation())
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready")
+    assert cli("unclaim", "m", "--wait").endswith("m is off")
+
+
+def test_overruled_command_is_not_listed_as_keeping_the_machine_on(cluster, cli):
+    add_machine(cluster)
+    ScriptRequest(Actor(cluster.client, cluster.clock), cluster.slot()).renew()
+    cli("keep-off", "m")
+    cluster.run(2)
+    assert cli("unclaim", "--pool", "pool") == "m is not claimed."
+    assert "still requested by: a command" in cli("unclaim", "m")
+
+
+def test_no_power_off_is_announced_for_a_reclaimed_machine(cluster, cli):
+    add_machine(cluster, on=True)
+    reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.slot())
+    cli("keep-off", "m")
+    cluster.run(5)
+    assert cli("unclaim", "m") == "m is no longer kept off"
 
 
 def restart_with_provider(cluster):
