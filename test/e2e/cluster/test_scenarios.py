@@ -234,8 +234,7 @@ def test_failed_startup_fails_claim_and_powers_machine_off(pool, cluster, machin
     machine = machines[0]
     pool.define(machine, startupPodSpec=pool.script(machine, "on", code=1))
 
-    # A manual claim without an end would be renewed, and keep the machine on.
-    pool.create_claim(machine, expiresAt=format_time(datetime.now(UTC) + timedelta(hours=1)))
+    pool.create_claim(machine, call="IncreaseSize")  # A user's request would outlast the claim.
 
     (claim,) = cluster.until("the claim fails", lambda: pool.claims(machine, "failed"))
     assert claim["status"]["reason"] == "StartupJobFailed"

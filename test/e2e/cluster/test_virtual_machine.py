@@ -270,10 +270,9 @@ def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, c
         lambda: "backup: copying" in str(cluster.items(events)) or not guest.is_on(),
     )
     assert qemu_state() == "running"
-    cluster.until("the idle release is cancelled", lambda: not guest.node()["spec"].get("unschedulable"))
     cluster.until("explain names the inhibitor", lambda: "inhibitor" in installation.command("explain", guest.name))
 
-    workload.scale(1)
+    workload.scale(1)  # The pod takes the cordoned node back.
     assert list(workload.running().values()) == [guest.node_name]
     assert (boot_id(guest), pool.commands(guest)) == (boot, ["on"])
 
@@ -398,7 +397,6 @@ def test_file_on_local_volume_survives_power_loss(init, pool, installation, clus
 
     guest.power.cut_power(guest.name)
     cluster.until("the Node is not ready", lambda: not guest.is_ready())
-    pool.delete_claim(guest)  # The operator would wait twelve minutes for the machine before it ends the claim.
     cluster.until("the operator wakes the machine", lambda: pool.commands(guest))
     pool.until_ready(guest)
 
