@@ -8,8 +8,8 @@ metadata:
 spec:
   slotRef:
     name: rack-2
-  # With OnDemand, the schedule only limits when pending pods and users can claim the machine.
-  # OnDemandOutsideWindows is like Always, but they can also claim it outside the windows.
+  # With OnDemand, the schedule only limits when pending pods can wake the machine.
+  # OnDemandOutsideWindows is like Always, but pods can also wake it outside the windows.
   mode: Always
   schedule:
     timezone: Europe/Berlin
