@@ -105,10 +105,6 @@ def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
 
 
-def unclaim(cluster, claim):
-    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-
-
 def kill_switch(cluster, _claim):
     cluster.apply_schedule(killSwitch=True)
 

@@ -150,7 +150,8 @@ def test_lasting_inhibitor_is_no_failure_and_the_machine_powers_off_after_it(clu
     cluster.delete_claim(boot(cluster), "Idle")
     wait_for_shutdown(cluster)
     cluster.run(7.5 * 300)
-    assert shutdown_count(cluster) > cluster.settings.max_attempts
+    assert shutdown_count(cluster) in {7, 8}
+    assert [claim.status.shutdown_attempts for claim in cluster.claims() if claim.active] == [0]
     assert not {"PowerFlapping", "ShutdownJobFailed", "ShutdownAttemptLimitReached"} & set(cluster.reasons())
     assert cluster.get(Group, "pool").status.health == "healthy"
     cluster.set_power_script("off", "m")

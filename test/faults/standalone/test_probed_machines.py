@@ -123,7 +123,7 @@ def test_machine_that_falls_asleep_is_woken_until_its_claim_expires(cluster):
     assert cluster.commands() == ["on", "off", "on", "off"]
 
 
-def test_failed_claim_is_not_renewed_after_its_expiry(cluster):
+def test_failed_claim_is_followed_by_no_other_after_its_request_has_expired(cluster):
     cluster.add_standalone_machine(never_boots=True)
     claim_for(cluster, 20)
     cluster.run(1200)

@@ -98,7 +98,7 @@ def forbid_probes(cluster):
 
 
 def claim_once(cluster):
-    """Unlike a user's claim, this one is not renewed after it fails."""
+    """Unlike a user's request, this one ends when its claim fails."""
     cluster.apply_group(wakeOnDemand={"idleTimeout": "1h"})
     cluster.create_claim(call=Call.WAKE_ON_DEMAND)
 

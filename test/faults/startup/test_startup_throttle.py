@@ -62,6 +62,15 @@ def test_simultaneous_claims_use_the_whole_limit_although_the_job_cache_is_stale
 
 
 @pytest.mark.slow
+def test_no_queued_machine_starts_after_its_window_has_closed(cluster):
+    """Each claim that ends frees the circuit for a machine whose claim still exists."""
+    add_machines(cluster, "abcd", boot_seconds=80)
+    for name in "abcd":
+        cluster.apply_schedule(name, name, schedule={"windows": [{"from": "08:00", "to": "09:01"}]})
+    cluster.advance_to("09:03")
+    assert sum(cluster.commands(name).count("on") for name in "abcd") == 1
+
+
 def test_limit_applies_after_a_power_cut(cluster):
     cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "0s"})
     add_machines(cluster, "abc")

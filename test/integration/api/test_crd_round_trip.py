@@ -378,7 +378,6 @@ FULL_OBJECTS = [
             next_cleanup=TIMESTAMP,
             last_scheduled_time=TIMESTAMP,
             shutdown_started_at=TIMESTAMP,
-            skip_until=TIMESTAMP,
             node_ref=REF,
             provider_id="p",
             machine_ref=REF,

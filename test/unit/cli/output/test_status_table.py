@@ -191,4 +191,5 @@ def test_reason_outside_schedule_window_shows_next_opening():
 
 @pytest.mark.parametrize("status", DisplayStatus)
 def test_every_display_status_has_a_reason(status):
-    assert status_reason(slots=(slot("off", displayStatus=status, requests=[REQUEST]),))
+    is_requested = status in {DisplayStatus.PENDING, DisplayStatus.READY}  # Their requests are the reason.
+    assert status_reason(slots=(slot("off", displayStatus=status, requests=[REQUEST] * is_requested),))

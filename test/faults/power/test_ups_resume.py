@@ -1,4 +1,4 @@
-"""A machine that runs when its pool resumes after a power cut goes to the source that wants it."""
+"""A machine that runs when its pool resumes after a power cut stays on if it is requested."""
 
 from dataclasses import replace
 
