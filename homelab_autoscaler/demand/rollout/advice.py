@@ -9,7 +9,6 @@ from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.requests import find_keep_off
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Group, Node
@@ -24,19 +23,15 @@ def how_to_unblock(view: ClusterView, slot: Node, now: datetime) -> str:
     if is_killed or is_pool_blocked or view.availability(slot).reclaimed:
         return f"Run `homelab-autoscaler explain {slot.name}` to see how to make the machine available"
     effect = ", which ends the keep-off" if find_keep_off(slot, now) else ""
-    return f"To boot it now, run {_claim_command(view, slot.name, [slot])}{effect}"
+    return f"To boot it now, run {_claim_command(slot.name)}{effect}"
 
 
 def how_to_claim_pool(view: ClusterView, group: Group, now: datetime) -> str:
     """Return the commands that power on a whole pool, worded to follow "run"."""
-    slots = view.slots_of(group)
-    kept_off = " ".join(slot.name for slot in slots if find_keep_off(slot, now))
+    kept_off = " ".join(slot.name for slot in view.slots_of(group) if find_keep_off(slot, now))
     undo = kept_off and f"`homelab-autoscaler keep-off {kept_off} --undo` and "
-    return undo + _claim_command(view, f"--pool {group.name}", slots)
+    return undo + _claim_command(f"--pool {group.name}")
 
 
-def _claim_command(view: ClusterView, target: str, slots: Iterable[Node]) -> str:
-    has_windows = any(
-        not entry.spec.allows_claims_outside_windows for slot in slots for entry in view.schedules_of(slot)
-    )
-    return f"`homelab-autoscaler claim {target} --for 30m --wait{' --force' if has_windows else ''}`"
+def _claim_command(target: str) -> str:
+    return f"`homelab-autoscaler claim {target} --for 30m --wait`"

@@ -95,6 +95,12 @@ def test_brief_heartbeat_loss_after_the_expiry_evicts_no_pod(cluster, claim_mach
     assert_stays_on_until_its_pod_ends(cluster, commands)
 
 
+def test_machine_whose_node_stays_unusable_powers_off_after_its_pod(cluster):
+    claim_running_machine(cluster)
+    cluster.set_taints(STARTING)
+    assert_stays_on_until_its_pod_ends(cluster, commands=())
+
+
 def test_user_can_power_off_a_machine_that_waits_for_its_node_without_a_claim(cluster):
     claim_running_machine(cluster)
     cluster.set_taints(STARTING)
