@@ -10,15 +10,18 @@ from harness.monitors.decisions import (
     NoReclaimWithoutPowerButton,
 )
 from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
-from harness.monitors.power import WakesOnlyWhileClaimed
-from harness.monitors.requests import OneClaimAtATime, UserRequestsKept
+from harness.monitors.power import OneOperationAtATime, WakesOnlyWhileClaimed
+from harness.monitors.requests import ListedRequestsExist, OneClaimAtATime, UserRequestsKept
+from harness.monitors.schedules import ClaimKeptDuringWindow
 from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedMachinesReturn, ShedsOnlyWhatItMay
 from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakesTurns, WakesOnlyForPod
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
+from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.requests import StoredRequests
 
 OWNER = {"killIfCommands": ["steam"]}
 EVICTION = "/api/v1/namespaces/lab/pods/app/eviction"
@@ -95,8 +98,8 @@ def adopting():
     return with_owner().put("group", "pool", by="", spec={"adoptRunningMachines": True})
 
 
-def detects(monitor, history):
-    found = history.check_with(monitor)
+def detects(monitor, history, **options):
+    found = history.check_with(monitor, **options)
     assert all(line.startswith(f"{monitor.guarantee}: ") for line in found)
     return bool(found)
 
@@ -205,6 +208,27 @@ def test_job_whose_reason_has_ended_is_detected(history, is_violation):
     assert detects(NoCommandWithoutReason, history) == is_violation
 
 
+def shutdown_due(**record):
+    return release(boot(HistoryBuilder().put("slot", "x", by="").store(**record))).job("j", "shutdown")
+
+
+@cases(
+    violations={
+        "script renews": shutdown_due(scripts={"a": {"until": timestamp_after(60)}})
+        .store(scripts={"a": {"until": timestamp_after(90)}})
+        .unsuspend("j"),
+        "label changes": shutdown_due(on={}).put("slot", "m", by="", labels={}).unsuspend("j"),
+        "other slot is claimed": shutdown_due(on={})
+        .put("slot", "x", by="", annotations={StoredRequests.annotation: '{"on":{}}'})
+        .unsuspend("j"),
+    },
+    valid={"user claims": shutdown_due().store(on={}).unsuspend("j")},
+)
+def test_only_changed_request_of_same_slot_can_race_with_unsuspend(history, is_violation):
+    assert detects(NoCommandWithoutReason, history, single_threaded=False) == is_violation
+    assert detects(NoCommandWithoutReason, history)
+
+
 def with_second_pod(*, owner="web", is_cordoned=True):
     history = with_pod(
         boot(HistoryBuilder()), ownerReferences=[{"kind": "ReplicaSet", "uid": "web", "controller": True}]
@@ -304,6 +328,10 @@ def test_claim_or_shutdown_before_resume_is_detected(history, is_violation):
     assert detects(NoClaimOrShutdownBeforeResume, history) == is_violation
 
 
+def listing(history, *sources, claim="c"):
+    return history.put("claim", claim, status={"requests": [{"source": source} for source in sources]})
+
+
 def resumed(**spec):
     return ups(shed(boot(HistoryBuilder(), **spec)), "Mains")
 
@@ -312,10 +340,13 @@ def resumed(**spec):
     violations={
         "on": resumed(call="Manual"),
         "adoption": resumed(call="Adopt"),
+        "new claim without on": resumed(call="Manual").claim("d", call="Schedule"),
+        "new claim without the adoption": resumed(call="Adopt").claim("d", call="Schedule"),
         "operator removes the request": resumed(call="Manual").store(by=MANAGER),
     },
     valid={
-        "new claim": resumed(call="Manual").claim("d", call="Schedule"),
+        "new claim": listing(resumed(call="Manual").claim("d", call="Schedule"), "Manual", "Schedule", claim="d"),
+        "new claim for the adoption": resumed(call="Adopt").claim("d", call="Adopt"),
         "expired": resumed(call="Manual", expiresAt=timestamp_after(30)).wait(30),
         "kept off": resumed(call="Adopt").store(off={}, adopted=True),
         "unclaimed": resumed(call="Adopt").store(),
@@ -355,6 +386,103 @@ def test_lost_request_of_user_is_detected(history, is_violation):
     assert detects(UserRequestsKept, history) == is_violation
 
 
+@cases(
+    violations={
+        "script renews": release(
+            requested(scripts={"a": {"until": timestamp_after(60)}}).store(
+                scripts={"a": {"until": timestamp_after(90)}}
+            )
+        ),
+        "second request is new": release(requested().store(on={}, scripts={"a": {}})),
+    },
+    valid={
+        "user claims": release(boot(HistoryBuilder()).store(on={})),
+        "off is undone": release(requested(scripts={"a": {}}, off={}).store(scripts={"a": {}})),
+    },
+)
+def test_only_new_request_can_race_with_release(history, is_violation):
+    assert detects(UserRequestsKept, history, single_threaded=False) == is_violation
+    assert detects(UserRequestsKept, history)
+
+
+def operators_claim(history, call="Maintenance"):
+    return history.put(
+        "claim",
+        "c",
+        spec={"slotRef": {"name": "m"}, "request": {"call": call}},
+        annotations={names.ANNOTATION_CREATE_ID: "1"},
+        creationTimestamp=timestamp_after(len(history.entries)),
+    )
+
+
+def without_schedule():
+    return operators_claim(in_window(), "Schedule").delete("schedule", "hours", by="")
+
+
+def without_pod():
+    return run_pod(HistoryBuilder().put("node", "node-m", by="")).delete("pod", "app", by="")
+
+
+def run_pod(history, **metadata):
+    return history.put("pod", "app", by="", spec={"nodeName": "node-m"}, **metadata)
+
+
+@cases(
+    violations={
+        **{
+            f"no evidence for {source}": listing(operators_claim(HistoryBuilder()), "Maintenance", source)
+            for source in sorted(set(Call) - {Call.MAINTENANCE})
+        },
+        "user's claim listed as maintenance": listing(
+            operators_claim(HistoryBuilder().store(on={}), "Manual"), "Maintenance"
+        ),
+        "on that the operator wrote": operators_claim(HistoryBuilder().store(by=MANAGER, on={}), "Manual"),
+        "pod ended before the claim": operators_claim(without_pod().wait(20), "WakeOnDemand"),
+        "on is missing": operators_claim(HistoryBuilder()).store(on={}).wait(130),
+        "window is missing": operators_claim(in_window()).wait(130),
+        "deleted schedule is dropped late": without_schedule().wait(130).delete("claim", "c"),
+    },
+    valid={
+        "shared with a user": listing(operators_claim(HistoryBuilder()).store(on={}), "Manual").wait(130),
+        "idle timeout": operators_claim(without_pod(), "WakeOnDemand").wait(130),
+        "deleted schedule is dropped in time": without_schedule().wait(60).delete("claim", "c").wait(130),
+        "window after a user's deletion": operators_claim(
+            in_window()
+            .claim("old", "failed")
+            .put("claim", "old", by="", deletionTimestamp=timestamp_after(0))
+            .store(on={}),
+            "Manual",
+        ).wait(130),
+        "frozen": freeze(without_schedule(), 600).wait(130),
+        "operator was not running": without_schedule().wait(130).delete("claim", "c", by="manager-b/4"),
+    },
+)
+def test_wrong_list_of_requests_is_detected(history, is_violation):
+    assert detects(ListedRequestsExist, history) == is_violation
+
+
+def on_demand(call):
+    return boot(in_window(mode="OnDemand"), call=call)
+
+
+@cases(
+    violations={
+        "window as the reason": release(on_demand("WakeOnDemand")),
+        "no user has deleted a claim": release(on_demand("Manual"), "DeletedByHand"),
+        "no keep-off": release(on_demand("WakeOnDemand"), "KeptOff"),
+        "autoscaler's request has no expiry": release(on_demand("IncreaseSize"), "Expired"),
+        "still adopted": release(on_demand("Adopt").store(adopted=True), "Unclaimed"),
+    },
+    valid={
+        "idle": release(on_demand("WakeOnDemand"), "Idle"),
+        "dependent is off": release(on_demand("Dependency"), "Expired"),
+        "adoption has ended": release(on_demand("Adopt"), "Unclaimed"),
+    },
+)
+def test_release_in_on_demand_window_without_ended_request_is_detected(history, is_violation):
+    assert detects(ClaimKeptDuringWindow, history) == is_violation
+
+
 def take_back(history):
     spec = {"slotRef": {"name": "m"}, "request": {"call": "Schedule"}}
     return history.put("claim", "d", spec=spec, annotations={names.ANNOTATION_REPLACES: "uid-c"})
@@ -375,8 +503,14 @@ def test_second_claim_is_detected(history, is_violation):
     assert detects(OneClaimAtATime, history) == is_violation
 
 
+def with_wake_on_lan():
+    return HistoryBuilder().put(
+        "slot", "m", by="", spec={"power": {"startup": {"wakeOnLan": {"mac": "52:54:00:00:02:31"}}}}
+    )
+
+
 def claimed():
-    return boot(HistoryBuilder()).succeed("c-startup").power("off")
+    return boot(with_wake_on_lan()).succeed("c-startup").power("off")
 
 
 def wake_job(history, name="m-wake"):
@@ -386,7 +520,8 @@ def wake_job(history, name="m-wake"):
 @cases(
     violations={
         "released": wake_job(release(claimed())),
-        "startup Job runs": wake_job(boot(HistoryBuilder())),
+        "startup Job runs": wake_job(boot(with_wake_on_lan())),
+        "startup is not harmless": wake_job(boot(HistoryBuilder()).succeed("c-startup")),
         "second wake Job": wake_job(wake_job(claimed()), "other"),
         "reclaimed": wake_job(reclaim_for_owner(claimed())),
         "frozen": wake_job(freeze(claimed(), 600)),
@@ -400,12 +535,49 @@ def test_forbidden_wake_job_is_detected(history, is_violation):
     assert detects(WakesOnlyWhileClaimed, history) == is_violation
 
 
+@cases(
+    violations={
+        "pool status changes": wake_job(ups(claimed().store(off={}).wait(10), "Mains")),
+        "user changes the slot": wake_job(release(claimed()).wait(10).store()),
+    },
+    valid={
+        "user keeps it off": wake_job(claimed().store(off={})),
+        "power fails": wake_job(ups(claimed(), "OnBattery")),
+    },
+)
+def test_only_new_objection_can_race_with_wake_job(history, is_violation):
+    assert detects(WakesOnlyWhileClaimed, history, single_threaded=False) == is_violation
+
+
+def running_jobs(*types):
+    history = HistoryBuilder()
+    for number, kind in enumerate(types):
+        history.job(str(number), kind).unsuspend(str(number))
+    return history
+
+
+def wakes_again(history):
+    return boot(history).command("off", "hand").command("on", "c-startup")
+
+
+@cases(
+    violations={
+        "wake beside a shutdown": running_jobs("shutdown", names.JOB_TYPE_WAKE),
+        "probe beside a startup": running_jobs("startup", names.JOB_TYPE_PROBE),
+        "two wakes beside a probe": running_jobs(names.JOB_TYPE_PROBE, names.JOB_TYPE_WAKE, names.JOB_TYPE_WAKE),
+        "other startup is repeated": wakes_again(HistoryBuilder()),
+    },
+    valid={
+        "wake beside a probe": running_jobs(names.JOB_TYPE_PROBE, names.JOB_TYPE_WAKE),
+        "harmless startup is repeated": wakes_again(with_wake_on_lan()),
+    },
+)
+def test_second_operation_other_than_harmless_startup_is_detected(history, is_violation):
+    assert detects(OneOperationAtATime, history) == is_violation
+
+
 def woken():
     return boot(HistoryBuilder(), call="WakeOnDemand").put("claim", "c", status={"nodeName": "node-m"})
-
-
-def run_pod(history, **metadata):
-    return history.put("pod", "app", by="", spec={"nodeName": "node-m"}, **metadata)
 
 
 @cases(

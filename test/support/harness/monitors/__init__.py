@@ -42,7 +42,7 @@ from harness.monitors.reclaims import (
     ReclaimRequestsProcessed,
     ScheduleToggledOncePerRequest,
 )
-from harness.monitors.requests import OneClaimAtATime, UserRequestsKept
+from harness.monitors.requests import ListedRequestsExist, OneClaimAtATime, UserRequestsKept
 from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow
 from harness.monitors.standalone import HostOutlastsDependents, NoPowerOffWhileProbeFails
 from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
@@ -65,6 +65,7 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     WakesOnlyWhileClaimed,
     UserRequestsKept,
     OneClaimAtATime,
+    ListedRequestsExist,
     ForeignMetadataPreserved,
     TargetSizeMatchesClaims,
     NoJobsWhileReclaimed,

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, ClassVar
 
-from harness.monitors.user_requests import ON, UserRequests, read_record
+from harness.monitors.user_requests import ON, UserRequests, read_record, sources_of
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason
@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 ACTIVE_PHASES = frozenset({"", "pending", "booting", "ready"})
+REACTION_TIME = timedelta(seconds=5)
+"""How long the operator may need to notice a change on a busy test machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,9 +117,12 @@ class ReplayState:
     user_requests: dict[str, UserRequests] = field(default_factory=lambda: defaultdict(UserRequests))
     _now: datetime | None = None
     _writes_by_version: dict[str, list[WriteRequest]] = field(default_factory=dict)
+    _write_times: dict[str, list[datetime]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         for write in self.history.requests:
+            if write.at is not None:
+                self._write_times.setdefault(write.author, []).append(write.at)
             if write.version:
                 self._writes_by_version.setdefault(write.version, []).append(write)
 
@@ -142,6 +147,15 @@ class ReplayState:
         # A patch that changes nothing returns the resourceVersion of the previous write, which may be another client's.
         writes = self._writes_by_version.get(change.version, [])
         return next((write.author for write in writes if not _is_noop_merge_patch(write, change)), "")
+
+    def has_operator_run_for(self, duration: timedelta, start: datetime, end: datetime) -> bool:
+        """Return whether one manager has run for longer than `duration` between two times.
+
+        A manager runs from its first write to its last. The last manager runs until the end.
+        """
+        spans = sorted((times[-1], times[0]) for times in self._write_times.values())
+        spans[-1:] = [(end, first) for _, first in spans[-1:]]
+        return any(min(last, end) - max(first, start) > duration for last, first in spans)
 
     def all(self, kind: str) -> list[JsonObject]:
         """Return all objects of a kind."""
@@ -296,24 +310,28 @@ def _power_test(slot: str, state: ReplayState) -> PowerTest | None:
     return PowerTest.parse(annotations(state.objects.get(("slot", slot))).get(PowerTest.annotation, ""))
 
 
-def is_in_effect(text: str | None, at: datetime) -> bool:
-    """Return whether the value of a freeze annotation has not ended."""
-    if text is None:
-        return False
-    until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)
-    return until is None or at < until
-
-
 def may_be_requested_by_user(slot: str, at: datetime, state: ReplayState) -> bool:
     """Return whether a user may have a request, which counts outside the windows of a schedule too."""
+    return bool(possible_user_sources(slot, at, state))
+
+
+def possible_user_sources(slot: str, at: datetime, state: ReplayState) -> set[str]:
+    """Return the sources of the requests that users may have. An unreadable record could be a user's *on*."""
     user = state.user_requests[slot]
     text = annotations(state.objects.get(("slot", slot))).get(StoredRequests.annotation)
-    is_unreadable = text is not None and StoredRequests.parse(text) is None
-    return bool(user.possible(at)) or user.untested or is_unreadable or _power_test(slot, state) is not None
+    sources = sources_of(user.possible(at))
+    if text is not None and StoredRequests.parse(text) is None:
+        sources.add("Manual")
+    if user.untested or _power_test(slot, state) is not None:
+        sources.add("PowerTest")
+    return sources
 
 
 def listed_sources(claim: JsonObject) -> set[str]:
-    """Return the sources of the requests that a claim lists, or its first source while it lists none."""
+    """Return the sources of the requests that a claim lists, or its first source while it lists none.
+
+    The operator writes this list. `ListedRequestsExist` checks it.
+    """
     entries = (claim.get("status") or {}).get("requests") or ()
     sources = {entry["source"] for entry in entries} or {claim["spec"]["request"]["call"]}
     return sources | {"IncreaseSize"} if names.ANNOTATION_AUTOSCALER_REQUEST in annotations(claim) else sources
@@ -322,6 +340,11 @@ def listed_sources(claim: JsonObject) -> set[str]:
 def starts_deletion(change: ObjectChange) -> bool:
     was_deleting = change.before is None or is_deleting(change.before)
     return not was_deleting and (change.after is None or is_deleting(change.after))
+
+
+def is_deleted_by_user(claim: JsonObject) -> bool:
+    """Return whether a user has deleted the claim. Until it is gone, only a user's request keeps its machine on."""
+    return is_deleting(claim) and annotations(claim).get(names.ANNOTATION_END_REASON) in {None, "DeletedByHand"}
 
 
 def is_by_operator(change: ObjectChange, state: ReplayState) -> bool:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import (
+    REACTION_TIME,
     Monitor,
     annotations,
     is_deleting,
@@ -22,12 +22,14 @@ from harness.monitors.ground_truth import (
     is_frozen,
     is_on_battery,
     is_shed,
+    is_start_blocked_by_ups,
     node_of,
     node_ready,
-    ups_state,
 )
+from harness.monitors.user_requests import read_record, request_ends
 from harness.record import ObjectChange, PowerCommand
 from homelab_api import names
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
@@ -38,9 +40,7 @@ if TYPE_CHECKING:
     from harness.record import RecordEntry
     from homelab_api.meta import JsonObject
 
-_REACTION_TIME: Final = timedelta(seconds=5)
-"""How long the operator may need to notice a change on a busy test machine."""
-_REQUEST_KINDS: Final = frozenset({"claim", "schedule", "group", "reclaim", "slot"})
+_REQUEST_KINDS: Final = frozenset({"claim", "schedule", "group", "reclaim"})
 
 
 def _powers_off(entry: RecordEntry, state: ReplayState) -> bool:
@@ -86,7 +86,8 @@ class UnsuspendMonitor(GroundTruthMonitor):
     """Checks the moment at which a Job is unsuspended, which is the last at which the operator can decide.
 
     The operator checks its reasons after it has created the Job. A Job is exempt if another client changed a request
-    after that and just before the unsuspend.
+    after that and just before the unsuspend. On a slot, that is a user who makes or ends a request for the Job's
+    machine. A script's renewal changes no request.
     """
 
     def __init__(self) -> None:
@@ -104,10 +105,22 @@ class UnsuspendMonitor(GroundTruthMonitor):
             self._changed_at[entry.uid] = None
         elif entry.kind in _REQUEST_KINDS and not state.author(entry):
             self._changed_at = dict.fromkeys(self._changed_at, entry.at)
+        elif entry.kind == "slot" and not state.history.single_threaded and _changes_user_request(entry, state):
+            uids = {job["metadata"]["uid"] for job in state.all("job") if job_slot(job) == entry.name}
+            self._changed_at |= dict.fromkeys(uids & self._changed_at.keys(), entry.at)
         if (job := unsuspended_job(entry)) is not None and state.author(entry):
             changed_at = self._changed_at.pop(entry.uid, None)
-            if changed_at is None or entry.at > changed_at + _REACTION_TIME:
+            if changed_at is None or entry.at > changed_at + REACTION_TIME:
                 yield from self.check_unsuspend(job, entry.at, state)
+
+
+def _changes_user_request(change: ObjectChange, state: ReplayState) -> bool:
+    def requests(slot: JsonObject | None) -> tuple[object, ...]:
+        record = read_record(slot)
+        current = {key for key, end in request_ends(record).items() if end is None or change.at < end}
+        return current, record.off, record.adopted, record.untested, annotations(slot).get(PowerTest.annotation)
+
+    return not state.author(change) and requests(change.before) != requests(change.after)
 
 
 class NoPowerCycleWhileRequested(UnsuspendMonitor):
@@ -175,7 +188,7 @@ class NoCommandWithoutReason(UnsuspendMonitor):
             objection = self._objection(state.known_jobs[name], entry.at, state)
             if isinstance(entry, PowerCommand) and entry.sender == name:
                 del self._objected_since[name]
-                if objection and since is not None and entry.at > since + _REACTION_TIME:
+                if objection and since is not None and entry.at > since + REACTION_TIME:
                     yield f"Job {name} sent {entry.command} although {objection}"
             else:
                 self._objected_since[name] = (since or entry.at) if objection else None
@@ -183,7 +196,7 @@ class NoCommandWithoutReason(UnsuspendMonitor):
     def _objection(self, job: JsonObject, at: datetime, state: ReplayState) -> str:
         slot = job_slot(job)
         if job_type(job) == names.JOB_TYPE_STARTUP:
-            if is_on_battery(slot, at, state) or ups_state(slot, state) in {"OnBattery", "Shedding", "Recovering"}:
+            if is_on_battery(slot, at, state) or is_start_blocked_by_ups(slot, state):
                 return "its pool has a power cut"
             claim = next((claim for claim in state.claims(slot) if claim["metadata"]["uid"] == owner_uid(job)), None)
             return self.why_claim_ended(claim, at, state) if claim else "its claim is gone"
@@ -234,7 +247,7 @@ class NoPodPoweredOffUnevicted(Monitor):
                 or pod["metadata"]["uid"] in self._replacements
             ):
                 continue
-            is_new = entry.at < self._bound_at[pod["metadata"]["uid"]] + _REACTION_TIME
+            is_new = entry.at < self._bound_at[pod["metadata"]["uid"]] + REACTION_TIME
             if not is_new and not _removal_was_attempted(pod, entry.at, state):
                 yield f"{entry.sender} powered {entry.machine} off without evicting pod {pod['metadata']['name']}"
 

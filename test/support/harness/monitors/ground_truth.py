@@ -6,6 +6,7 @@ that the operator keeps on a slot are never read, so a wrong record cannot hide 
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
 from dataclasses import dataclass
 from datetime import timedelta
@@ -18,11 +19,11 @@ from harness.monitors.base import (
     is_by_operator,
     is_committed,
     is_deleting,
-    is_in_effect,
     is_required_off,
     job_type,
     listed_sources,
     may_be_requested_by_user,
+    parse_timestamp,
     phase,
     reclaims,
     requests_machine,
@@ -197,7 +198,7 @@ class GroundTruthMonitor(Monitor):
 
     def has_owner(self, slot: str, state: ReplayState) -> bool:
         """Return whether the slot or its schedule sets `killIfCommands`."""
-        bodies = [state.objects.get(("slot", slot)), *_schedules(slot, state)]
+        bodies = [state.objects.get(("slot", slot)), *schedules_of(slot, state)]
         return self.facts[slot].had_owner or any(body and body["spec"].get("killIfCommands") for body in bodies)
 
     def is_power_off_ordered(self, slot: str, state: ReplayState) -> bool:
@@ -273,7 +274,10 @@ def group_of(slot: str, state: ReplayState) -> JsonObject | None:
 
 def is_frozen(slot: str, at: datetime, state: ReplayState) -> bool:
     """Return whether the slot's pool has a freeze annotation that has not ended."""
-    return is_in_effect(annotations(group_of(slot, state)).get(Freeze.annotation), at)
+    if (text := annotations(group_of(slot, state)).get(Freeze.annotation)) is None:
+        return False
+    until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)
+    return until is None or at < until
 
 
 def ups_state(slot: str, state: ReplayState) -> str:
@@ -288,13 +292,19 @@ def is_shed(slot: str, state: ReplayState) -> bool:
     return ups_state(slot, state) in {"Shedding", "Recovering"}
 
 
+def is_start_blocked_by_ups(slot: str, state: ReplayState) -> bool:
+    """Return whether the slot's pool reports a UPS state in which no machine may start."""
+    return ups_state(slot, state) == "OnBattery" or is_shed(slot, state)
+
+
 def is_on_battery(slot: str, at: datetime, state: ReplayState) -> bool:
     """Return whether the UPS itself reports that the slot's pool is on battery."""
     reports = [on_battery and since < at for since, on_battery in state.history.on_battery if since <= at]
     return "ups" in (group_of(slot, state) or {}).get("spec", {}) and reports[-1:] == [True]
 
 
-def _schedules(slot: str, state: ReplayState) -> list[JsonObject]:
+def schedules_of(slot: str, state: ReplayState) -> list[JsonObject]:
+    """Return the ScheduledMachines that name a slot."""
     return [body for body in state.all("schedule") if (body["spec"].get("slotRef") or {}).get("name") == slot]
 
 
@@ -308,7 +318,7 @@ def is_wake(command: PowerCommand, state: ReplayState) -> bool:
 
 
 def has_kill_switch(slot: str, state: ReplayState) -> bool:
-    return any(body["spec"].get("killSwitch") for body in _schedules(slot, state))
+    return any(body["spec"].get("killSwitch") for body in schedules_of(slot, state))
 
 
 def _boot_id(node: JsonObject | None) -> str:

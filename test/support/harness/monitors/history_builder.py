@@ -92,7 +92,7 @@ class HistoryBuilder:
     ) -> HistoryBuilder:
         version = str(next(self._versions))
         if by:
-            self.requests.append(WriteRequest("PUT", f"/{kind}/{name}", b"{}", version=version, author=by))
+            self.requests.append(WriteRequest("PUT", f"/{kind}/{name}", b"{}", version=version, author=by, at=self.now))
         self.entries.append(ObjectChange(self.now, version, kind, name, copy.deepcopy(before), after))
         return self
 
@@ -188,7 +188,9 @@ class HistoryBuilder:
         self.fault_at = self.now
         return self
 
-    def check_with(self, monitor: type[Monitor], *, after_end: int = 0, canary: str = "") -> list[str]:
+    def check_with(
+        self, monitor: type[Monitor], *, after_end: int = 0, canary: str = "", single_threaded: bool = True
+    ) -> list[str]:
         """Return the monitor's violations. The last `after_end` entries are dated after the end of the scenario."""
         ended_at = START + timedelta(seconds=len(self.entries) - after_end - 0.5)
         history = RunHistory(
@@ -203,6 +205,6 @@ class HistoryBuilder:
             fault_at=self.fault_at,
             ended_at=ended_at,
             canary=canary,
-            single_threaded=True,
+            single_threaded=single_threaded,
         )
         return check(history, [monitor])

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from harness.monitors.base import (
+    REACTION_TIME,
     Monitor,
     annotations,
     conditions,
@@ -22,9 +23,11 @@ from harness.monitors.base import (
     requests_machine,
     unsuspended_job,
 )
-from harness.monitors.ground_truth import has_kill_switch, is_frozen, is_shed, is_wake, ups_state
+from harness.monitors.ground_truth import has_kill_switch, is_frozen, is_shed, is_start_blocked_by_ups, is_wake
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
@@ -34,9 +37,6 @@ if TYPE_CHECKING:
 
     from harness.monitors.base import ReplayState
     from harness.record import RecordEntry
-
-_REACTION_TIME: Final = timedelta(seconds=5)
-_USER_KINDS: Final = frozenset({"claim", "slot", "schedule"})
 
 
 class NoPowerOffWhileClaimed(Monitor):
@@ -84,7 +84,7 @@ class OneOperationAtATime(Monitor):
     """At most one lifecycle Job runs per slot. Each Job sends its command once, and each claim powers on once.
 
     `WakesOnlyWhileClaimed` checks the harmless startups that wake Jobs repeat. A startup Job that is still sending
-    packets also wakes a machine that a person has just turned off.
+    a harmless startup also wakes a machine that a person has just turned off.
     """
 
     guarantee = "S2"
@@ -96,19 +96,23 @@ class OneOperationAtATime(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if unsuspended_job(entry) is not None:
-            jobs = (job for job in state.all("job") if job_type(job) != names.JOB_TYPE_ACTIVITY)
             running: dict[str, list[str]] = defaultdict(list)
-            for job in jobs:
-                running[job_slot(job)] += [] if is_suspended(job) or is_finished(job) else [job_type(job)]
+            for job in state.all("job"):
+                if job_type(job) != names.JOB_TYPE_ACTIVITY and not is_suspended(job) and not is_finished(job):
+                    running[job_slot(job)].append(job_type(job))
             for slot, types in running.items():
-                # A probe only reads, so it must not delay a wake.
+                # A wake is due every minute, so it cannot wait for a probe, which only reads.
                 if len(types) > 1 and sorted(types) != [names.JOB_TYPE_PROBE, names.JOB_TYPE_WAKE]:
                     yield f"{len(types)} lifecycle Jobs of slot {slot} run"
         if not isinstance(entry, PowerCommand):
             return
         (commands := self._last_commands[entry.machine]).append((entry.sender, entry.command))
         wakes_again = commands[-3:] == [(entry.sender, "on"), (MANUAL_SENDER, "off"), (entry.sender, "on")]
-        if entry.sender == MANUAL_SENDER or is_wake(entry, state) or wakes_again:
+        if (
+            entry.sender == MANUAL_SENDER
+            or is_wake(entry, state)
+            or (wakes_again and _is_harmless(entry.machine, state))
+        ):
             return
         # A schedule can reuse the name of a deleted claim, and so of its Job.
         claim = owner_uid(state.known_jobs[entry.sender]) if entry.sender in state.known_jobs else ""
@@ -124,21 +128,23 @@ class OneOperationAtATime(Monitor):
 class WakesOnlyWhileClaimed(Monitor):
     """A wake Job only powers on. It is created only for a claimed machine that has no other Job and may start now.
 
-    With threads, another client's change or a power cut can arrive just after the operator's last check.
+    The machine's startup must be harmless. With threads, an objection can begin just after the operator's last check.
     """
 
     guarantee = "S22"
 
     def __init__(self) -> None:
-        self._changed_at: datetime | None = None
+        self._allowed_until: dict[str, datetime] = {}
+        self._allowed: set[str] = set()
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if isinstance(entry, PowerCommand) and is_wake(entry, state) and entry.command == "off":
             yield f"wake Job {entry.sender} powered {entry.machine} off"
         if not isinstance(entry, ObjectChange):
             return
-        if entry.kind in {"group", "reclaim"} or (entry.kind in _USER_KINDS and not state.author(entry)):
-            self._changed_at = entry.at
+        self._allowed_until |= dict.fromkeys(self._allowed, entry.at)
+        slots = (body["metadata"]["name"] for body in state.all("slot"))
+        self._allowed = {slot for slot in slots if not _why_no_wake(slot, entry.at, state)}
         if entry.kind != "job" or not entry.created or job_type(entry.after) != names.JOB_TYPE_WAKE:
             return
         slot = job_slot(entry.after)
@@ -146,9 +152,16 @@ class WakesOnlyWhileClaimed(Monitor):
             is_rival = other is not entry.after and job_slot(other) == slot and not is_finished(other)
             if is_rival and job_type(other) in {*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_WAKE}:
                 yield f"Job {entry.name} was created while Job {other['metadata']['name']} runs"
-        may_have_raced = self._changed_at is not None and entry.at <= self._changed_at + _REACTION_TIME
+        if not _is_harmless(slot, state):
+            yield f"Job {entry.name} was created although the startup of {slot} is not harmless"
+        may_have_raced = slot in self._allowed_until and entry.at <= self._allowed_until[slot] + REACTION_TIME
         if (state.history.single_threaded or not may_have_raced) and (reason := _why_no_wake(slot, entry.at, state)):
             yield f"Job {entry.name} was created although {slot} {reason}"
+
+
+def _is_harmless(slot: str, state: ReplayState) -> bool:
+    body = state.objects.get(("slot", slot))
+    return body is not None and has_harmless_startup(Node.from_json(body))
 
 
 def _why_no_wake(slot: str, at: datetime, state: ReplayState) -> str:
@@ -156,7 +169,7 @@ def _why_no_wake(slot: str, at: datetime, state: ReplayState) -> str:
         "has no claim": not any(map(requests_machine, state.claims(slot))),
         "is reclaimed": bool(reclaims(slot, state)),
         "is frozen": is_frozen(slot, at, state),
-        "has a power cut": ups_state(slot, state) in {"OnBattery", "Shedding", "Recovering"},
+        "has a power cut": is_start_blocked_by_ups(slot, state),
         "is required to be off": is_required_off(slot, at, state) or has_kill_switch(slot, state),
     }
     return next((text for text, applies in objections.items() if applies), "")

@@ -14,6 +14,7 @@ from harness.monitors.base import (
     Monitor,
     annotations,
     is_by_operator,
+    is_deleted_by_user,
     is_deleting,
     is_required_off,
     listed_sources,
@@ -21,6 +22,7 @@ from harness.monitors.base import (
     release_reason,
     requests_machine,
 )
+from harness.monitors.user_requests import read_record
 from harness.record import ObjectChange, PowerChange
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
@@ -38,6 +40,12 @@ if TYPE_CHECKING:
 
 _SLACK: Final = timedelta(seconds=5)
 """How stale a cache may be on a busy test machine."""
+_SOURCES_BY_END_REASON: Final = {
+    "Expired": {"Manual", "Script", "PowerTest", "ManualPowerOn", "Dependency", "Rollout", "Maintenance"},
+    "Idle": {"WakeOnDemand", "IncreaseSize"},
+    "ScheduleEnded": {"Schedule"},
+    "Unclaimed": {"Manual", "Adopt"},
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +170,10 @@ def _max_shutdown_time(machine: ScheduledMachine, state: ReplayState) -> timedel
 
 
 class NoClaimLeftBehind(Monitor):
-    """A slot without a ScheduledMachine gets no claim for a schedule, and does not keep one."""
+    """A slot without a ScheduledMachine gets no claim for a schedule, and does not keep one.
+
+    `ListedRequestsExist` limits the time from the deletion of the ScheduledMachine to the end of its request.
+    """
 
     guarantee = "H2"
 
@@ -184,7 +195,7 @@ class ClaimKeptDuringWindow(Monitor):
     """The operator does not release a slot's claim while an open window requests the machine. A user may.
 
     It may release a duplicate claim, and the claim of a slot that is deleted, shed or required to be off.
-    In the mode OnDemand, the window requests nothing, but it is not the reason for a release either.
+    In the mode OnDemand, the window requests nothing. A release then needs the end of one of the claim's own requests.
     A claim can also fail, for example when its startup fails or its machine disappears.
     """
 
@@ -204,9 +215,11 @@ class ClaimKeptDuringWindow(Monitor):
         slot_exists = ("slot", slot) in state.objects and not is_deleting(state.objects["slot", slot])
         if not slot_exists or is_required_off(slot, entry.at, state) or any(map(requests_machine, state.claims(slot))):
             return
-        if window.body["spec"].get("mode") != "OnDemand" or (
-            reason == "ScheduleEnded" and "Schedule" not in listed_sources(entry.before)
-        ):
+        record = read_record(state.objects["slot", slot])
+        has_request_ended = bool(listed_sources(entry.before) & _SOURCES_BY_END_REASON.get(reason, set()))
+        others = (claim for claim in state.claims(slot) if claim is not entry.after)
+        has_request_ended |= reason == "DeletedByHand" and any(map(is_deleted_by_user, others))
+        if window.body["spec"].get("mode") != "OnDemand" or not has_request_ended or record.adopted or record.untested:
             yield f"claim {entry.name} was ended by a manager while its window is open"
 
 

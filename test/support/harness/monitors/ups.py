@@ -11,10 +11,11 @@ from harness.monitors.base import (
     listed_sources,
     reclaims,
     release_reason,
+    requests_machine,
 )
 from harness.monitors.decisions import UnsuspendMonitor
 from harness.monitors.ground_truth import GroundTruthMonitor, is_frozen, is_on_battery, is_shed, ups_state
-from harness.monitors.user_requests import read_record
+from harness.monitors.user_requests import read_record, sources_of
 from harness.record import ObjectChange
 from homelab_api import names
 
@@ -63,7 +64,10 @@ class NoClaimOrShutdownBeforeResume(UnsuspendMonitor):
 
 
 class ShedMachinesReturn(GroundTruthMonitor):
-    """A machine that was shed gets a claim again if a user still requests it, or if it is still adopted."""
+    """A machine that was shed gets a claim again that lists its adoption and its users' requests, if those remain.
+
+    `UserRequestsKept` checks that the requests keep their ends.
+    """
 
     guarantee = "U3"
 
@@ -77,14 +81,20 @@ class ShedMachinesReturn(GroundTruthMonitor):
             self._shed.add(slot := entry.before["spec"]["slotRef"]["name"])
             if "Adopt" in listed_sources(entry.before):
                 self._adopted.add(slot)
-        elif isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.created:
-            self._shed.discard(entry.after["spec"]["slotRef"]["name"])
+        elif isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.after:
+            slot = entry.after["spec"]["slotRef"]["name"]
+            if requests_machine(entry.after) and self._due(slot, entry.at, state) <= listed_sources(entry.after):
+                self._shed.discard(slot)
         elif isinstance(entry, ObjectChange) and entry.kind == "slot":
             is_unclaimed = not state.author(entry) and not read_record(entry.after).adopted
             if is_unclaimed:
                 self._adopted.discard(entry.name)
         self._adopted = {slot for slot in self._adopted & self._shed if not self._ends_adoption(slot, entry.at, state)}
         return iter(())
+
+    def _due(self, slot: str, at: datetime, state: ReplayState) -> set[str]:
+        """Return the sources that the machine's next claim must list."""
+        return sources_of(state.user_requests[slot].waking(at)) | ({"Adopt"} if slot in self._adopted else set())
 
     def _ends_adoption(self, slot: str, at: datetime, state: ReplayState) -> bool:
         return self._is_overruled(slot, at, state) or self.is_outside_window(slot, at, state)
@@ -95,6 +105,5 @@ class ShedMachinesReturn(GroundTruthMonitor):
     def end(self, state: ReplayState) -> Iterator[str]:
         at = state.history.ended_at
         for slot in sorted(self._shed):
-            is_requested = slot in self._adopted or state.user_requests[slot].waking(at)
-            if is_requested and not self._is_overruled(slot, at, state):
-                yield f"machine {slot} was shed and got no new claim"
+            if (due := self._due(slot, at, state)) and not self._is_overruled(slot, at, state):
+                yield f"machine {slot} was shed and got no new claim for {', '.join(sorted(due))}"

@@ -25,16 +25,18 @@ class UserRequests:
         in_doubt: The keys of `ends` that the operator may remove, because something may have ended them.
         applied_uid: The UID of the NodeClaim whose expiry *on* follows, or "".
         off: The user's *off*, which may have ended.
+        off_removed_at: When a user last removed an *off* that had not ended.
         untested: A user has asked that the machine stays on until its first power test.
-        changed_at: When a user last changed any of this.
+        made_at: When a user made each request in `ends`. A renewal does not change this.
     """
 
     ends: dict[str, datetime | None] = field(default_factory=dict)
     in_doubt: set[str] = field(default_factory=set)
     applied_uid: str = ""
     off: UserRequest | None = None
+    off_removed_at: datetime | None = None
     untested: bool = False
-    changed_at: datetime | None = None
+    made_at: dict[str, datetime] = field(default_factory=dict)
 
     def possible(self, at: datetime) -> set[str]:
         """Return the keys of the requests that may still exist."""
@@ -51,11 +53,18 @@ class UserRequests:
     def is_off(self, at: datetime) -> bool:
         return self.off is not None and not self.off.is_over(at)
 
+    def was_off_after(self, since: datetime) -> bool:
+        """Return whether *off* has applied at any time after `since`."""
+        return self.is_off(since) or (self.off_removed_at is not None and self.off_removed_at > since)
+
     def on_user_write(self, record: StoredRequests, at: datetime) -> None:
         """Take over the record that a user has written."""
         ends = request_ends(record)
+        self.made_at |= dict.fromkeys(ends.keys() - self.certain(at), at)
         self.in_doubt = {key for key in self.in_doubt & ends.keys() & self.ends.keys() if ends[key] == self.ends[key]}
-        self.ends, self.off, self.untested, self.changed_at = ends, record.off, record.untested, at
+        if self.is_off(at) and record.off is None:
+            self.off_removed_at = at
+        self.ends, self.off, self.untested = ends, record.off, record.untested
         if record.on is None or not record.on.applied:
             self.applied_uid = ""
 
@@ -69,7 +78,8 @@ class UserRequests:
     def on_applied_claim(self, uid: str, expires_at: datetime | None, at: datetime) -> None:
         """Set *on* for a NodeClaim that a user has created or changed."""
         if not self.is_off(at):
-            self.ends[ON], self.applied_uid, self.changed_at = expires_at, uid, at
+            self.made_at |= dict.fromkeys({ON} - self.certain(at), at)
+            self.ends[ON], self.applied_uid = expires_at, uid
             self.in_doubt.discard(ON)
 
 
@@ -83,6 +93,11 @@ def request_ends(record: StoredRequests) -> dict[str, datetime | None]:
     """Return the record in the form of `UserRequests.ends`."""
     scripts = {_script_key(key): script.until for key, script in record.scripts.items()}
     return scripts | ({ON: record.on.until} if record.on else {})
+
+
+def sources_of(keys: set[str]) -> set[str]:
+    """Return the sources under which a claim lists these keys of `UserRequests.ends`."""
+    return {"Manual" if key == ON else "Script" for key in keys}
 
 
 def _script_key(script_id: str) -> str:

@@ -77,14 +77,23 @@ class WakesOnlyForPod(Monitor):
         if not _creates_claim(entry, "WakeOnDemand"):
             return
         slot = entry.after["spec"]["slotRef"]["name"]
-        spec, node_name = group_of(slot, state)["spec"], state.objects["slot", slot]["spec"].get("kubernetesNodeName")
-        wakes_for = spec["wakeOnDemand"].get("pods", "All") if "wakeOnDemand" in spec else None
-        hostnames = {"All": {node_name, None}, "Pinned": {node_name}, None: set()}[wakes_for]
-        pending = (pod for pod in state.all("pod") if not pod["spec"].get("nodeName"))
-        pods = [*_pods_on(slot, state), *(pod for pod in pending if _pinned_to(pod) in hostnames)]
-        is_needed = not state.is_standalone(slot) and any(map(_is_running_workload, pods))
-        if not (spec.get("minSize") or is_needed or _pods_that_name(slot, state)):
+        if not may_wake_on_demand(slot, state):
             yield f"claim {entry.name} was created although no pod needs machine {slot}"
+
+
+def may_wake_on_demand(slot: str, state: ReplayState) -> bool:
+    """Return whether a pod runs on the machine, names it or may use it, or whether its pool has a `minSize`."""
+    spec, node_name = (group_of(slot, state) or {}).get("spec", {}), state.slot_spec(slot).get("kubernetesNodeName")
+    wakes_for = spec["wakeOnDemand"].get("pods", "All") if "wakeOnDemand" in spec else None
+    hostnames = {"All": {node_name, None}, "Pinned": {node_name}, None: set()}[wakes_for]
+    pending = (pod for pod in state.all("pod") if not pod["spec"].get("nodeName") and _pinned_to(pod) in hostnames)
+    is_awaited = not state.is_standalone(slot) and any(map(_is_running_workload, pending))
+    return bool(spec.get("minSize") or is_awaited or has_workload(slot, state) or _pods_that_name(slot, state))
+
+
+def has_workload(slot: str, state: ReplayState) -> bool:
+    """Return whether the machine's node runs a pod that a drain would have to remove."""
+    return any(map(_is_running_workload, _pods_on(slot, state)))
 
 
 class MaintenanceTakesTurns(Monitor):
