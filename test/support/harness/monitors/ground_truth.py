@@ -18,6 +18,7 @@ from harness.monitors.base import (
     conditions,
     is_by_operator,
     is_committed,
+    is_deleted_by_user,
     is_deleting,
     is_required_off,
     job_type,
@@ -247,6 +248,8 @@ class GroundTruthMonitor(Monitor):
         for claim in state.claims(slot):
             if not self.why_claim_ended(claim, at, state):
                 return f"claim {claim['metadata']['name']}"
+        if any(map(is_deleted_by_user, state.claims(slot))):
+            return ""  # A second claim has ended before the machine went off, so the deletion still applies.
         return self.window_requester(slot, at, state)
 
 
