@@ -93,6 +93,11 @@ class TakeBack:
         return has_begun and not self.is_deleted_by_user and (self.awaits_next_boot or not self.may_have_sent)
 
     @property
+    def may_replace_if_down(self) -> bool:
+        """Whether a new claim can replace the released one if the machine is down."""
+        return bool(self.released_uid) and not (self.is_deleted_by_user or self._has_unrecorded_job)
+
+    @property
     def awaits_next_boot(self) -> bool:
         """Whether the shutdown Job has succeeded, and a harmless startup may be sent while the machine still stops."""
         return self._record.old_boot_may_run and not self._record.in_progress and has_harmless_startup(self.slot)

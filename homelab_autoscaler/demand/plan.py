@@ -298,7 +298,7 @@ class WakePlanner:
         take_back, is_off = TakeBack(entry.slot, claims), entry.shutdown is None
         wake = Wake(entry.slot, replace(request, replaces=take_back.released_uid), pods)
         if entry.shutdown and entry.shutdown.may_boot:
-            is_off = take_back.is_possible or not any(claim.active for claim in claims)
+            is_off = entry.shutdown.is_down or take_back.is_possible or not any(claim.active for claim in claims)
             plan.powered_off += [] if is_off else [entry.slot]
         (plan.wakes if is_off else plan.deferred).append(wake)
 

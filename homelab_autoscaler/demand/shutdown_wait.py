@@ -43,10 +43,12 @@ class ShutdownWait(NamedTuple):
     Attributes:
         until: When pods stop waiting for it.
         may_boot: Whether the startup may begin, although the Node does not show the power-off yet.
+        is_down: The machine is down, so a new claim does not wait for a blocked drain or a repeated shutdown.
     """
 
     until: datetime
     may_boot: bool = False
+    is_down: bool = False
 
 
 def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Settings) -> ShutdownWait | None:
@@ -54,12 +56,9 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
     slot, claims = inputs.slot, [claim for claim in inputs.claims if claim.active or claim.committed]
     if any(claim.wants_machine or claim.phase is ClaimPhase.FAILED for claim in claims):
         return None
-    take_back, may_wake = (
-        TakeBack(slot, inputs.claims),
-        has_harmless_startup(slot) and not inputs.observation.is_running,
-    )
-    if may_wake and take_back.released_uid and take_back.is_possible:
-        return ShutdownWait(now + _STEP_TIMEOUT, may_boot=True)  # Its drain may be blocked, but has become pointless.
+    take_back = TakeBack(slot, inputs.claims)
+    if has_harmless_startup(slot) and not inputs.observation.is_running and take_back.may_replace_if_down:
+        return ShutdownWait(now + _STEP_TIMEOUT, may_boot=True, is_down=True)
     record, power_on = ShutdownRecord.read(slot), PowerOnRecord.read(slot)
     attempts = max([record.attempts, *(claim.status.shutdown_attempts for claim in claims)])
     if attempts > 1 or find_power_cut(inputs.group) or (power_on is not None and power_on.is_manual):

@@ -45,6 +45,7 @@ def test_household_keeps_every_rule(example, seed):
     [
         pytest.param("gaming-pc", 34322, id="a booting claim with a kept Node"),
         pytest.param("ci-runners", 34313, id="a blocked drain of a machine that has lost power"),
+        pytest.param("backup", 0, id="an unconfirmed shutdown after a claim that was never ready"),
         pytest.param("hypervisor", 34283, id="a startup that becomes possible together with a wake"),
         pytest.param("hypervisor", 34315, id="a pod for a guest whose host is unavailable"),
     ],
