@@ -248,9 +248,8 @@ class GroundTruthMonitor(Monitor):
         for claim in state.claims(slot):
             if not self.why_claim_ended(claim, at, state):
                 return f"claim {claim['metadata']['name']}"
-        if any(map(is_deleted_by_user, state.claims(slot))):
-            return ""  # A second claim has ended before the machine went off, so the deletion still applies.
-        return self.window_requester(slot, at, state)
+        # A user's deletion still applies if a second claim has ended before the machine went off.
+        return "" if any(map(is_deleted_by_user, state.claims(slot))) else self.window_requester(slot, at, state)
 
 
 def node_of(slot: str, state: ReplayState) -> JsonObject | None:
