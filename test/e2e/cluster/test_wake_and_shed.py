@@ -139,7 +139,7 @@ def test_power_cut_sheds_the_pool_and_the_manual_claim_returns(ups, pool, instal
     pool.define(other)
     timers = {"shedAfter": "2s", "drainTimeout": "2s", "resumeAfter": "2s", "resumeAboveCharge": 60}
     cluster.patch(POOL, {"spec": {"ups": {"nut": {"address": ups.address, "name": ups.name}, **timers}}})
-    expiry = format_time(datetime.now(UTC) + timedelta(hours=2))
+    expiry = format_time(datetime.now(UTC).replace(microsecond=0) + timedelta(hours=2))
     pool.create_claim(machine, expiresAt=expiry)
     pool.until_ready(machine)
     workload.scale(1)
