@@ -198,7 +198,7 @@ def _possible_sources(slot: str, at: datetime, state: ReplayState) -> set[str]:
         "Dependency": any(state.claims(name) or state.is_on(name) for name in dependents),
         "IncreaseSize": has_workload(slot, state),
         "ManualPowerOn": "manualPowerOn" in (group_of(slot, state) or {}).get("spec", {})
-        and node_ready(slot, state) == "True",
+        and (state.is_on(slot) or node_ready(slot, state) == "True"),
         "Rollout": rollouts and rollouts.active,
         "Schedule": schedules_of(slot, state),
         "WakeOnDemand": may_wake_on_demand(slot, state),
