@@ -318,8 +318,8 @@ class Household(Homelab):
         seconds = self._rng.choice((math.inf, math.inf, 60, 400))
         assert self._cli("keep-off", computer, *_for(seconds))
         computer.clear_setting(self.cluster.seconds)
-        # The command rounds the end down to a whole second.
-        computer.kept_off_until = self.cluster.seconds + seconds - self.cluster.time.now().microsecond / 1e6
+        # The command rounds the end down to a whole second. One more microsecond covers floating-point errors.
+        computer.kept_off_until = self.cluster.seconds + seconds - (self.cluster.time.now().microsecond + 1) / 1e6
         return self._last_command
 
     def undo_keep_off(self, computer: Computer) -> str:
