@@ -163,6 +163,15 @@ def test_running_sensor_is_on_while_a_machine_is_on_for_a_pod(lab, home, start_b
     until_states(lab, home, {running: "off"})
     lab.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
     until_states(lab, home, {running: "on", keep_on: "off", f"sensor.{machine}_status": "Ready"})
+    home.turn("on", keep_on)
+
+    def listed():
+        (sensor,) = (state for state in home.ask("get_states") if state["entity_id"] == f"sensor.{machine}_requests")
+        return sensor["attributes"]["requests"]
+
+    lab.pool.until("both requests are listed", lambda: len(listed()) == 2)
+    assert "until it is released" in str(listed()[0])
+    assert "the idle timeout" in str(listed()[1])
     home.turn("on", f"switch.{machine}_keep_off")
     until_states(lab, home, {running: "off"})
     assert (lab.commands, home.complaints()) == (["on", "off"], [])
