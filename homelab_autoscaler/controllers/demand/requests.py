@@ -79,7 +79,7 @@ class PodRequests:
         snapshot, uncached, view = inputs.snapshot, inputs.operator.uncached, self.workloads.view()
         if view is None:
             # Just after a restart, only the uncached checks object. The drain waits for the cache, and is not aborted.
-            is_syncing = not uncached and self.workloads.is_syncing()
+            is_syncing = not uncached and self.workloads.find_failure() is None
             return "" if is_syncing or inputs.operator.is_node_empty(snapshot.node_name) else _UNKNOWN_PODS
         try:
             view = self.workloads.with_current_pods(view, snapshot.node_name) if uncached else view
