@@ -68,18 +68,13 @@ def frozen(inputs: GuardInput) -> Blocked | None:
     return Blocked.from_condition(conditions.frozen(freeze), freeze.until, Effect.PAUSE) if freeze else None
 
 
-def not_synced(inputs: GuardInput) -> Blocked | None:
-    """After a restart, wait for the first attempt to read the UPS, and the pods that could prevent a shutdown."""
-    group, operator = inputs.snapshot.group, inputs.operator
-    may_pods_object = inputs.operation is Operation.SHUTDOWN_NODE and not inputs.snapshot.off_orders
-    if group and group.spec.ups and not operator.has_checked_ups(group):
-        unread = "UPS"
-    elif group and group.spec.wake_on_demand and may_pods_object and operator.are_pods_syncing():
-        unread = "pods"
-    else:
+def ups_unread(inputs: GuardInput) -> Blocked | None:
+    """Wait for the operator's first attempt to read the UPS. The stored state may be from before a power cut."""
+    group = inputs.snapshot.group
+    if group is None or group.spec.ups is None or inputs.operator.has_checked_ups(group):
         return None
     until = inputs.after(inputs.settings.requeue_delay)
-    return Blocked.without_condition("NotSynced", f"the operator has not read the {unread} yet", Effect.PAUSE, until)
+    return Blocked.without_condition("UpsUnread", "the operator has not read the UPS yet", Effect.PAUSE, until)
 
 
 def shared_device(inputs: GuardInput) -> Blocked | None:

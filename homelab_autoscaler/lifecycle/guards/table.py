@@ -55,7 +55,7 @@ GUARDS: Final = (
     Guard(common.no_longer_requested, BOTH),
     Guard(shutdown.still_requested, SHUTDOWN),
     Guard(common.frozen, BOTH, when_shed=KEEPS_CLAIM),
-    Guard(common.not_synced, BOTH, stops_unsuspended_job=False),
+    Guard(common.ups_unread, BOTH, stops_unsuspended_job=False),
     Guard(startup.already_running, STARTUP),
     Guard(startup.power_cut, STARTUP),
     Guard(startup.not_woken, STARTUP),

@@ -143,7 +143,7 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
     until({keep_on: "off", status: "Off"})
     claim = lab.claim_and_wait_until_ready()
     home.turn("off", keep_on)
-    lab.pool.until("the command is rejected", lambda: home.states()[last_command].startswith("Rejected"))
+    lab.pool.until("the command has no effect", lambda: "nothing to change" in home.states()[last_command])
     assert (home.states()[keep_on], lab.pool.phase(claim)) == ("off", "ready")
 
     client.patch(Node, lab.machine, namespace, MergePatch({"spec": {"killIfCommands": None}}))
