@@ -39,6 +39,17 @@ def still_requested(inputs: GuardInput) -> Blocked | None:
     return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval))
 
 
+def pods_unread(inputs: GuardInput) -> Blocked | None:
+    """After a restart, wait for the first attempt to read the pods, because a pending pod may want the machine."""
+    snapshot, operator = inputs.snapshot, inputs.operator
+    may_be_wanted = snapshot.group and snapshot.group.spec.wake_on_demand and not snapshot.off_orders
+    # If the node has pods, the drain's uncached check waits instead, and the drain keeps its conditions.
+    if not (may_be_wanted and operator.are_pods_syncing() and operator.is_node_empty(snapshot.node_name)):
+        return None
+    until = inputs.after(inputs.settings.requeue_delay)
+    return Blocked.without_condition("PodsUnread", "the operator has not read the pods yet", Effect.PAUSE, until)
+
+
 def kept_on(inputs: GuardInput) -> Blocked | None:
     """A machine without an owner that was powered on manually stays on for its pool's `manualPowerOn.keepFor`."""
     until = manual_power_on.kept_on_until(inputs.snapshot, inputs.power_on_record)

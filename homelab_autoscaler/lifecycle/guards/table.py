@@ -88,6 +88,7 @@ GUARDS: Final = (
     Guard(shutdown.retry_backoff, SHUTDOWN, stops_unsuspended_job=False),
     Guard(shutdown.flapping, SHUTDOWN, when_shed=SKIPPED),
     Guard(shutdown.attempts_exhausted, SHUTDOWN, when_shed=SKIPPED),
+    Guard(shutdown.pods_unread, SHUTDOWN, stops_unsuspended_job=False),
     Guard(common.locked, BOTH, stops_unsuspended_job=False),
     Guard(startup.startup_throttled, STARTUP, stops_unsuspended_job=False),
     Guard(common.device_cooling_down, BOTH, stops_unsuspended_job=False),

@@ -9,12 +9,14 @@ from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
+from unittest import mock
 
 import pytest
 from upstream.homelab_state import hold_lease
 from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
+from virtual.operator import FakeWatch
 from virtual.pending_pods import create_pending_pod
 from virtual.queries import job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
@@ -466,7 +468,7 @@ def prepare_operation_with_ups(cluster, operation):
     return prepare_operation(cluster, operation)
 
 
-def check_not_synced(cluster, operation):
+def check_ups_unread(cluster, operation):
     """No Job runs after a restart until the operator has tried to read the UPS. A failed attempt is enough."""
     trigger = prepare_operation_with_ups(cluster, operation)
     cluster.ups.report(None)
@@ -475,6 +477,19 @@ def check_not_synced(cluster, operation):
     cluster.run(10)
     assert not created_jobs(cluster, operation)
     cluster.ups.report(UNREACHABLE)
+    cluster.run(10)
+    assert unsuspended_jobs(cluster, operation)
+
+
+def check_pods_unread(cluster, operation):
+    """No shutdown begins after a restart until the pods have been read."""
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "1h"})
+    trigger = prepare_operation(cluster, operation)
+    with mock.patch.object(FakeWatch, "is_current", new=False):
+        cluster.restart()
+        trigger()
+        cluster.run(10)
+        assert not created_jobs(cluster, operation)
     cluster.run(10)
     assert unsuspended_jobs(cluster, operation)
 
@@ -619,7 +634,7 @@ SCENARIOS = {
     shutdown_guards.in_use: check_in_use,
     shutdown_guards.activity_unchecked: check_activity_unchecked,
     shutdown_guards.unreachable_after_use: check_unreachable_after_use,
-    common_guards.not_synced: check_not_synced,
+    common_guards.ups_unread: check_ups_unread,
     startup_guards.power_cut: check_power_cut,
     shutdown_guards.recovering: check_recovering,
     common_guards.reclaimed: check_reclaimed,
@@ -651,6 +666,7 @@ SCENARIOS = {
     shutdown_guards.wrong_machine: check_wrong_machine,
     shutdown_guards.protected_node: check_protected_node,
     shutdown_guards.retry_backoff: check_retry_backoff,
+    shutdown_guards.pods_unread: check_pods_unread,
     shutdown_guards.flapping: check_flapping,
     shutdown_guards.attempts_exhausted: check_attempts_exhausted,
 }
