@@ -24,7 +24,7 @@ from homelab_autoscaler.lifecycle.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.requests import MachineRequest
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
 from homelab_autoscaler.slot.depends_on import HostRecord, describe_cycle, reported_host_problem
-from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
+from homelab_autoscaler.slot.harmless_startup import can_wake_again
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.requests import why_unreadable
 
@@ -91,7 +91,7 @@ def _stays_unusable(host: SlotSnapshot, inputs: RequestInput) -> bool:
     claim = host.owning_claim
     if claim is None or not claim.wants_machine or host.is_usable or host.awaits_probe:
         return False
-    if host.heartbeat_lost and has_harmless_startup(host.slot):
+    if host.heartbeat_lost and can_wake_again(host.slot):
         return False  # A dependent's request wakes it.
     waited = (host.now - (claim.metadata.creation_timestamp or host.now)).total_seconds()
     is_overdue = waited > inputs.settings.registration_timeout(host.slot.spec.startup_timeout)

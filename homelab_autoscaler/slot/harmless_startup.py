@@ -20,3 +20,11 @@ def has_harmless_startup(slot: Node) -> bool:
     if power is None or (power.startup is not None and power.startup.after is not None):
         return False
     return any(name in {"wakeOnLan", *TWO_WAY_DRIVERS} for path, name, _ in power.drivers() if ".shutdown." not in path)
+
+
+def can_wake_again(slot: Node) -> bool:
+    """Return whether a machine that goes down under a ready claim gets another startup.
+
+    Any standalone machine does. It may sleep by itself, and the user has to make its startup safe for a failed probe.
+    """
+    return slot.spec.probe is not None or has_harmless_startup(slot)

@@ -1,6 +1,7 @@
 """Repeats a harmless startup while a request that wakes counts and the machine is down. See docs/design/claims.md.
 
 The *wake Job* is no operation of the state machine, and changes no deadline. Its fixed name allows only one at a time.
+A standalone machine with any other startup gets a single wake Job when it goes down under a ready claim.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Node, PowerState
+from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
@@ -22,7 +23,7 @@ from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
+from homelab_autoscaler.slot.harmless_startup import can_wake_again, has_harmless_startup
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 if TYPE_CHECKING:
@@ -36,31 +37,36 @@ _INTERVAL: Final = timedelta(seconds=40)
 
 def repeat_startup(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
     """Create the next wake Job when it is due, or delete one that must no longer run."""
-    slot, claim = cached.slot, cached.live_claim
+    slot, claim, repeats = cached.slot, cached.live_claim, has_harmless_startup(cached.slot)
     job = deps.cached.jobs.get(_job_name(slot), slot.namespace)
-    if claim is None or not _needs_wake(deps, cached, deps.operator):
+    must_finish = job is not None and not job.finished and not repeats  # It may have work to do after the boot.
+    if claim is None or not (must_finish or _is_down(cached)) or not _may_wake(deps, cached, deps.operator):
         if job is not None:
             deps.jobs.delete(job)
         # No watch event reports that a circuit has room, or that a kubelet's Lease has stopped.
-        may_be_due = claim is not None and cached.power is PowerState.OFF and has_harmless_startup(slot)
+        may_be_due = claim is not None and cached.power is PowerState.OFF and can_wake_again(slot)
         return StepResult(deps.after_retry_interval(cached.now) if may_be_due else None)
-    if job is not None and not job.finished:
+    if job is not None and not (job.finished and repeats):
         return CONTINUE  # Its `activeDeadlineSeconds` ends it.
     last_at = job.metadata.creation_timestamp if job else claim.status.started_at or claim.metadata.creation_timestamp
     if last_at and (job or claim.is_starting_up) and abs(cached.now - last_at) < _INTERVAL:
         return StepResult(last_at + _INTERVAL)
     with deps.circuit_lock if slot.spec.circuit else nullcontext():
         snapshot = deps.uncached_snapshots.read(*cached.key)
-        if snapshot is not None and _needs_wake(deps, snapshot, deps.operator.with_uncached_reads()):
+        if snapshot is not None and _is_down(snapshot) and _may_wake(deps, snapshot, deps.operator.with_uncached_reads()):
             _replace_job(deps, snapshot, job)
     return StepResult(deps.after_retry_interval(cached.now))
 
 
-def _needs_wake(deps: ControllerDependencies, snapshot: SlotSnapshot, operator: OperatorState) -> bool:
-    claim, node = snapshot.live_claim, snapshot.node
+def _is_down(snapshot: SlotSnapshot) -> bool:
     # After a shutdown Job, the Node can show the old boot long after the machine has gone.
-    is_down = not snapshot.is_running or (snapshot.power is PowerState.OFF and snapshot.take_back.awaits_next_boot)
-    if claim is None or not is_down or not has_harmless_startup(snapshot.slot) or snapshot.unfinished_jobs():
+    return not snapshot.is_running or (snapshot.power is PowerState.OFF and snapshot.take_back.awaits_next_boot)
+
+
+def _may_wake(deps: ControllerDependencies, snapshot: SlotSnapshot, operator: OperatorState) -> bool:
+    claim, node = snapshot.live_claim, snapshot.node
+    is_safe = can_wake_again if claim and claim.phase is ClaimPhase.READY else has_harmless_startup
+    if claim is None or not is_safe(snapshot.slot) or snapshot.unfinished_jobs():
         return False
     if node is not None and node.deleting:
         return False  # A kubelet that boots now would not register again.

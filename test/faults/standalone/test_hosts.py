@@ -371,9 +371,10 @@ def test_guest_that_may_still_be_on_does_not_wake_its_host(cluster, kind, delay)
     cluster.set_power_script("off", "m", commands_sent=0, code=1)
     lose_power(cluster, "m", "host")
     cluster.run(delay)
+    power_ons = cluster.commands("host").count("on")
     cluster.delete_claim(claim, "DeletedByHand")
     cluster.run(3600)
-    assert cluster.commands("host").count("on") == 1
+    assert cluster.commands("host").count("on") == power_ons
     assert not any(claim.active for claim in cluster.claims())
 
 

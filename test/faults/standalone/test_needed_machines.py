@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.daemon_sets import DaemonSet
-from virtual.drivers import redfish_slot_spec
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
@@ -222,11 +221,9 @@ def test_pod_gets_machine_that_has_no_current_claim(cluster, state):
 @pytest.mark.parametrize("has_shutdown", [True, False])
 def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_at_once(cluster, delay, has_shutdown):
     cluster.apply_group(wakeOnDemand={"idleTimeout": "1h"})
-    spec = redfish_slot_spec("m")
     if not has_shutdown:
-        spec |= {"activityCheck": None, "power": {"startup": spec["power"]}}
-    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": spec}))
-    cluster.set_power_script("on", "m")
+        changes = {"activityCheck": None, "shutdownPodSpec": None}
+        cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": changes}))
     wake(cluster)
     delete_pod(cluster)
     cluster.press_power_button()
@@ -239,19 +236,9 @@ def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_at_once(cluster, 
     assert last is None or last.last_failure_at is None
 
 
-@pytest.mark.exhaustive
-def test_machine_with_a_custom_startup_that_falls_asleep_is_woken_by_its_next_claim(cluster):
-    wake(cluster)
-    cluster.press_power_button()
-    cluster.until("woken", lambda: cluster.commands()[:2] == ["on", "off"] and cluster.power() == "up", 1200, step=10)
-    wait_for(cluster, "Ready", within=30)
-
-
 @pytest.mark.parametrize("requester", ["pod", "guest", "schedule"])
 @pytest.mark.matrix
 def test_machine_that_a_person_has_powered_on_and_off_is_woken_at_once(cluster, requester):
-    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": redfish_slot_spec("m")}))
-    cluster.set_power_script("on", "m")
     cluster.apply_group(wakeOnDemand=ON_DEMAND, manualPowerOn={"keepFor": "2h"})
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
     cluster.run(10)

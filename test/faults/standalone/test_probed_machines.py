@@ -115,12 +115,12 @@ def test_machine_that_falls_asleep_is_woken_until_its_claim_expires(cluster):
     claim = claim_for(cluster, 30)
     wait_for_status(cluster, "Ready")
     cluster.press_power_button()
-    cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=900)
+    cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=30)
     assert [entry.until for entry in cluster.slot().status.requests] == [claim.spec.expires_at]
-    cluster.advance_to("09:25")
+    cluster.advance_to("09:30")
     cluster.press_power_button()
     cluster.run(1800)
-    assert cluster.commands() == ["on", "off", "on", "off"]
+    assert (cluster.commands().count("on"), cluster.power()) == (2, "off")
 
 
 def test_failed_claim_is_followed_by_no_other_after_its_request_has_expired(cluster):

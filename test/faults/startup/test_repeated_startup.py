@@ -7,6 +7,7 @@ import pytest
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.queries import job_commands
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
@@ -492,6 +493,33 @@ def test_no_startup_is_repeated_for_a_reclaimed_machine_or_if_it_could_do_harm(c
     cut_power(cluster)
     cluster.run(300)
     assert (cluster.commands(), wake_jobs(cluster)) == (["on"], [])
+
+
+@pytest.mark.slow
+def test_custom_startup_of_a_standalone_machine_runs_once_for_each_boot(cluster):
+    cluster.add_standalone_machine(boot_seconds=200)
+    claim_until_ready(cluster)
+    for _ in range(2):
+        cut_power(cluster)
+        cluster.until("the power-on", lambda: cluster.power() != "off", within=30)
+        cluster.restart()
+        cluster.run(240)
+    assert (job_commands(cluster), [claim.phase for claim in cluster.claims()]) == (["on"] * 3, ["ready"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_frozen", [False, True])
+def test_custom_startup_keeps_running_after_the_boot_unless_it_is_forbidden(cluster, is_frozen):
+    cluster.add_standalone_machine(boot_seconds=5)
+    claim_until_ready(cluster)
+    cluster.set_power_script("on", "m", seconds=100)
+    cut_power(cluster)
+    cluster.until("up", lambda: cluster.power() == "up", within=60)
+    freeze(cluster, is_set=is_frozen)
+    cluster.run(40)
+    assert bool(wake_jobs(cluster)) is not is_frozen
+    cluster.run(80)
+    assert not wake_jobs(cluster)
 
 
 @pytest.mark.slow

@@ -19,6 +19,7 @@ from harness.monitors.base import (
     job_slot,
     job_type,
     owner_uid,
+    phase,
     reclaims,
     requests_machine,
     unsuspended_job,
@@ -128,7 +129,8 @@ class OneOperationAtATime(Monitor):
 class WakesOnlyWhileClaimed(Monitor):
     """A wake Job only powers on. It is created only for a claimed machine that has no other Job and may start now.
 
-    The machine's startup must be harmless. With threads, an objection can begin just after the operator's last check.
+    The startup must be harmless, unless it is that of a standalone machine with a ready claim. With threads, an
+    objection can begin just after the operator's last check.
     """
 
     guarantee = "S22"
@@ -152,7 +154,8 @@ class WakesOnlyWhileClaimed(Monitor):
             is_rival = other is not entry.after and job_slot(other) == slot and not is_finished(other)
             if is_rival and job_type(other) in {*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_WAKE}:
                 yield f"Job {entry.name} was created while Job {other['metadata']['name']} runs"
-        if not _is_harmless(slot, state):
+        is_ready = any(phase(claim) == "ready" for claim in state.claims(slot))
+        if not (_is_harmless(slot, state) or (state.is_standalone(slot) and is_ready)):
             yield f"Job {entry.name} was created although the startup of {slot} is not harmless"
         may_have_raced = slot in self._allowed_until and entry.at <= self._allowed_until[slot] + REACTION_TIME
         if (state.history.single_threaded or not may_have_raced) and (reason := _why_no_wake(slot, entry.at, state)):

@@ -60,6 +60,15 @@ def wake_only(pool: VirtualPool, machine: str) -> None:
     pool.until("the probe fails", lambda: not pool.slot(machine).status.probe.state.is_up)
 
 
+def standalone_falls_asleep(pool: VirtualPool, machine: str) -> None:
+    """A claimed machine falls asleep, and its custom startup runs once more."""
+    pool.send_manual_command("off")
+    pool.until("the probe fails", lambda: not pool.slot(machine).status.probe.state.is_up)
+    pool.until("the probe succeeds", lambda: pool.slot(machine).status.probe.state.is_up)
+    pool.settle()
+    shutdown(pool, machine)
+
+
 def mount_wakes_machine(pool: VirtualPool, machine: str) -> None:
     """A pod mounts a share, which keeps the machine on beyond the idle timeout."""
     volumes = [{"name": "share", "nfs": {"server": f"{machine}.lan", "path": "/"}}]
@@ -136,6 +145,7 @@ STANDALONE_SCENARIOS: Final = (
     _scenario(standalone_claim_cycle),
     _scenario(probe_fails_during_boot),
     _scenario(probe_fails_at_release, before=_claim),
+    _scenario(standalone_falls_asleep, before=_claim),
     _scenario(wake_only, slot={"standalone": True, "shutdownPodSpec": None}),
     _scenario(mount_wakes_machine, before=_add_worker),
     _scenario(load_is_measured, before=_add_worker),
