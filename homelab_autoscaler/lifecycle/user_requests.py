@@ -92,10 +92,12 @@ def _was_on_before_power_cut(snapshot: SlotSnapshot) -> bool:
     if claim is not None and claim.status.ready_at:
         return Reason.UPS_SHED in {claim.status.reason, end_reason(claim)}
     ups = snapshot.group.status.ups if snapshot.group else None
-    is_retry = (
-        ups and ups.resumed_at and last and last.last_failure_at and last.call in {ADOPTION.call, POWER_TEST.call}
-    )
-    return bool(is_retry) or (last is not None and last.reason is Reason.UPS_SHED)
+    if last is None or ups is None or ups.resumed_at is None:
+        return last is not None and last.reason is Reason.UPS_SHED
+    is_retry = last.last_failure_at and last.call in {ADOPTION.call, POWER_TEST.call}
+    # If the pool resumes before the machine is seen off, the next claim supersedes the one that was shed.
+    is_taken_back = last.reason is Reason.SUPERSEDED and last.scaled_down_at and last.scaled_down_at <= ups.resumed_at
+    return bool(is_retry or is_taken_back or last.reason is Reason.UPS_SHED)
 
 
 def power_test_requests(inputs: RequestInput) -> Iterator[MachineRequest]:

@@ -14,6 +14,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.queries import job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
+from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
 from homelab_api.core import Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -527,6 +528,18 @@ class TestRequestsThatDoNotWake:
         cluster.ups.report(MAINS)
         wait_until_ready(cluster)
         lose_power(cluster, 1200)
+        assert job_commands(cluster) == ["off", "on"]
+
+    def test_machine_is_powered_on_if_the_power_cut_ends_during_its_shutdown(self, cluster, untested):
+        with network_card(cluster, "m"):
+            cluster.restart()
+            add_running_machine(cluster, untested=untested, slot=wake_on_lan_slot_spec(), **POWER_CUT_POOL)
+            cluster.set_behaviour("m", stop_seconds=90)
+            cluster.ups.report(LOW_BATTERY)
+            cluster.until("the shutdown", lambda: cluster.power() == "stopping", within=60)
+            cluster.ups.report(MAINS)
+            wait_until_ready(cluster, within=240)
+            lose_power(cluster, 120)
         assert job_commands(cluster) == ["off", "on"]
 
     def test_request_outlasts_a_timed_claim(self, cluster, untested):
