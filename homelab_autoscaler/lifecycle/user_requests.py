@@ -51,9 +51,9 @@ def stored_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
         )
         yield ended if key == ENDED_SCRIPTS else running
     if record.untested:
-        yield MachineRequest(POWER_TEST, "not run yet", wakes=_was_on_before_power_cut(snapshot))
+        yield MachineRequest(POWER_TEST, "not run yet", wakes=_awaits_boot_after_power_cut(snapshot))
     if record.adopted:
-        yield MachineRequest(ADOPTION, wakes=_was_on_before_power_cut(snapshot))
+        yield MachineRequest(ADOPTION, wakes=_awaits_boot_after_power_cut(snapshot))
 
 
 def updated_record(inputs: RequestInput) -> StoredRequests:
@@ -86,18 +86,18 @@ def _has_forced_boot_ended(inputs: RequestInput, forced_at: datetime) -> bool:
     return is_new_boot or not (snapshot.may_be_running or snapshot.take_back.claim)
 
 
-def _was_on_before_power_cut(snapshot: SlotSnapshot) -> bool:
+def _awaits_boot_after_power_cut(snapshot: SlotSnapshot) -> bool:
     """Return whether a power cut has ended the machine's claim, and the machine has not been ready since."""
     claim, last = snapshot.owning_claim, snapshot.slot.status.last_claim
     if claim is not None and claim.status.ready_at:
         return Reason.UPS_SHED in {claim.status.reason, end_reason(claim)}
-    ups = snapshot.group.status.ups if snapshot.group else None
-    if last is None or ups is None or ups.resumed_at is None:
+    resumed_at = snapshot.group.status.ups.resumed_at if snapshot.group and snapshot.group.status.ups else None
+    if last is None or resumed_at is None:
         return last is not None and last.reason is Reason.UPS_SHED
-    is_retry = last.last_failure_at and last.call in {ADOPTION.call, POWER_TEST.call}
-    # If the pool resumes before the machine is seen off, the next claim supersedes the one that was shed.
-    is_taken_back = last.reason is Reason.SUPERSEDED and last.scaled_down_at and last.scaled_down_at <= ups.resumed_at
-    return bool(is_retry or is_taken_back or last.reason is Reason.UPS_SHED)
+    has_boot_failed = last.last_failure_at and last.call in {ADOPTION.call, POWER_TEST.call}
+    # If the power cut ends during the shutdown, a second claim supersedes the one that was released.
+    was_superseded = last.reason is Reason.SUPERSEDED and last.scaled_down_at and last.scaled_down_at <= resumed_at
+    return bool(has_boot_failed or was_superseded or last.reason is Reason.UPS_SHED)
 
 
 def power_test_requests(inputs: RequestInput) -> Iterator[MachineRequest]:

@@ -25,6 +25,6 @@ def has_harmless_startup(slot: Node) -> bool:
 def can_wake_again(slot: Node) -> bool:
     """Return whether a machine that goes down under a ready claim gets another startup.
 
-    Any standalone machine does. It may sleep by itself, and the user has to make its startup safe for a failed probe.
+    That includes every standalone machine, because docs/design/standalone-machines.md requires a safe startup for it.
     """
     return slot.spec.probe is not None or has_harmless_startup(slot)

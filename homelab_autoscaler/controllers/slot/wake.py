@@ -1,7 +1,7 @@
 """Repeats a harmless startup while a request that wakes counts and the machine is down. See docs/design/claims.md.
 
-The *wake Job* is no operation of the state machine, and changes no deadline. Its fixed name allows only one at a time.
-A standalone machine with any other startup gets a single wake Job when it goes down under a ready claim.
+The *wake Job* runs outside the state machine, and changes no deadline. Its fixed name allows only one at a time.
+If a standalone machine has any other startup, its finished Job is not replaced until Kubernetes has deleted it.
 """
 
 from __future__ import annotations
@@ -32,42 +32,47 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _INTERVAL: Final = timedelta(seconds=40)
-"""From one startup to the next. With the start of the Job's pod, that is less than a minute."""
+"""The time between two wake Jobs. It leaves their pods 20 seconds to start within each minute."""
 
 
 def repeat_startup(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
     """Create the next wake Job when it is due, or delete one that must no longer run."""
-    slot, claim, repeats = cached.slot, cached.live_claim, has_harmless_startup(cached.slot)
+    slot, claim, is_harmless = cached.slot, cached.live_claim, has_harmless_startup(cached.slot)
     job = deps.cached.jobs.get(_job_name(slot), slot.namespace)
-    must_finish = job is not None and not job.finished and not repeats  # It may have work to do after the boot.
+    must_finish = job is not None and not job.finished and not is_harmless  # A script may still have to unlock a disk.
     if claim is None or not (must_finish or _is_down(cached)) or not _may_wake(deps, cached, deps.operator):
         if job is not None:
             deps.jobs.delete(job)
-        # No watch event reports that a circuit has room, or that a kubelet's Lease has stopped.
+        # No watch event reports that the boot limit allows a startup, or that a kubelet's Lease has stopped.
         may_be_due = claim is not None and cached.power is PowerState.OFF and can_wake_again(slot)
         return StepResult(deps.after_retry_interval(cached.now) if may_be_due else None)
-    if job is not None and not (job.finished and repeats):
-        return CONTINUE  # Its `activeDeadlineSeconds` ends it.
+    if job is not None and not (job.finished and is_harmless):
+        return CONTINUE  # A watch event reports the Job's end or its deletion.
     last_at = job.metadata.creation_timestamp if job else claim.status.started_at or claim.metadata.creation_timestamp
     if last_at and (job or claim.is_starting_up) and abs(cached.now - last_at) < _INTERVAL:
         return StepResult(last_at + _INTERVAL)
     with deps.circuit_lock if slot.spec.circuit else nullcontext():
         snapshot = deps.uncached_snapshots.read(*cached.key)
-        if snapshot is not None and _is_down(snapshot) and _may_wake(deps, snapshot, deps.operator.with_uncached_reads()):
+        if (
+            snapshot is not None
+            and _is_down(snapshot)
+            and _may_wake(deps, snapshot, deps.operator.with_uncached_reads())
+        ):
             _replace_job(deps, snapshot, job)
     return StepResult(deps.after_retry_interval(cached.now))
 
 
 def _is_down(snapshot: SlotSnapshot) -> bool:
-    # After a shutdown Job, the Node can show the old boot long after the machine has gone.
+    # After a shutdown Job, the Node's status can be outdated long after the machine is off.
     return not snapshot.is_running or (snapshot.power is PowerState.OFF and snapshot.take_back.awaits_next_boot)
 
 
 def _may_wake(deps: ControllerDependencies, snapshot: SlotSnapshot, operator: OperatorState) -> bool:
     claim, node = snapshot.live_claim, snapshot.node
-    is_safe = can_wake_again if claim and claim.phase is ClaimPhase.READY else has_harmless_startup
-    if claim is None or not is_safe(snapshot.slot) or snapshot.unfinished_jobs():
+    if claim is None or not can_wake_again(snapshot.slot) or snapshot.unfinished_jobs():
         return False
+    if claim.phase is not ClaimPhase.READY and not has_harmless_startup(snapshot.slot):
+        return False  # Another startup could disturb the boot.
     if node is not None and node.deleting:
         return False  # A kubelet that boots now would not register again.
     if conditions.find_config_error(deps.cached, deps.protection, deps.options.pod_policy, snapshot):

@@ -30,6 +30,8 @@ _ACCEPT_SECONDS: Final = 120
 _WAKE_SECONDS: Final = 120
 _STALE_REQUEST_SECONDS: Final = 30
 """A startup Job may begin this long after the last request has ended."""
+_REBOOT_SECONDS: Final = 780
+"""A machine that has been silent for less than this may be rebooting, so a power cut may have interrupted its boot."""
 _SCRIPT: Final = "a script"
 _UNPROVEN_SECONDS: Final = 600
 """How long a running machine may still act on a power-off that had no result."""
@@ -60,7 +62,7 @@ class Judge:
         self._node: JsonObject | None = None
         self._pods: dict[str, JsonObject] = {}
         self._reachable_since = self._waiting_since = self._off_since = math.inf
-        self._had_reason_at = -math.inf
+        self._had_reason_at = self._on_at = -math.inf
         self._is_adopted = "wakeOnDemand" not in computer.pool
         self._wanted_since: dict[str, float] = {}
         self._wanted_at_power_off: set[str] = set()
@@ -113,7 +115,8 @@ class Judge:
             self._report("rule 7", f"has had no power-on for two minutes although {min(self.requests())} wants it")
         if self.has_reason_to_wake():
             self._had_reason_at = now
-        if self._is_on_ups() and (computer.adopted or computer.untested) and computer.machine.is_on:
+        self._on_at = now if computer.machine.is_on else self._on_at
+        if self._is_on_ups() and (computer.adopted or computer.untested) and now - self._on_at < _REBOOT_SECONDS:
             computer.may_be_restored = True
         # Anything unusual may end an adoption, so rule 9 protects only an undisturbed first boot.
         is_disturbed = self.is_forbidden() or computer.window or computer.probe_fault or not computer.is_reachable
