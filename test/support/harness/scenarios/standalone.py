@@ -40,6 +40,7 @@ def probe_fails_at_release(pool: VirtualPool, machine: str) -> None:
     """The claim ends without a shutdown. The machine is powered off only after its probe has been repaired."""
     pool.prober.silent.add(machine)
     pool.until("the probe fails", lambda: not pool.slot(machine).status.probe.state.is_up)
+    pool.pass_time(30)  # Otherwise the release would race the wake Job.
     shutdown(pool, machine)
     _repair_probe(pool, machine)
 
