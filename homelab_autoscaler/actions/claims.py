@@ -94,9 +94,10 @@ def claim(actor: Actor, slot: Node, until: datetime | None, *, replaces_off: boo
 
 
 def with_retry(slot: Node, record: StoredRequests) -> StoredRequests:
-    """Return the record for a user's new request, which does not wait for the backoff after a failed boot."""
+    """Return the record for a user's new request, which resets the backoff and the count of failed boots."""
     last = slot.status.last_claim
-    return replace(record, retry_after=last.uid if last and last.phase is ClaimPhase.FAILED else "")
+    failed_uid = last.uid if last and last.phase is ClaimPhase.FAILED else ""
+    return replace(record, retry_after=failed_uid and (record.claim.partition("/")[2] or failed_uid))
 
 
 def check_claimable(actor: Actor, slot: Node) -> None:

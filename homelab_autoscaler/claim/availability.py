@@ -133,6 +133,8 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     if problem := reported_host_problem(slot):
         yield Obstacle(ObstacleKind.HOST_UNAVAILABLE, problem)
     yield from _power_obstacles(inputs)
+    if TakeBack(slot, inputs.claims).awaits_delayed_stop(inputs.node, now, settings):  # A claim would fail at once.
+        yield Obstacle(ObstacleKind.JOB_RUNNING, "its power device may still carry out the last shutdown")
 
 
 def _spec_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:

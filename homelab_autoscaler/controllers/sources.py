@@ -9,21 +9,22 @@ from homelab_autoscaler.controllers.autoscaler_requests import autoscaler_reques
 from homelab_autoscaler.demand.idle import pod_requests
 from homelab_autoscaler.demand.rollout.requests import rollout_requests
 from homelab_autoscaler.lifecycle.hosts import dependency_requests
-from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput, SourceRow
+from homelab_autoscaler.lifecycle.requests import SourceRow
 from homelab_autoscaler.lifecycle.user_requests import manual_power_on_requests, power_test_requests, stored_requests
 from homelab_autoscaler.maintenance.plan import maintenance_requests, upgrade_requests
 from homelab_autoscaler.schedule.backend.slot import window_requests
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
     from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.controllers.demand.requests import PodRequests
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 
 
 def source_table(
     schedule_states: ScheduleStateCache,
-    current_pod_requests: Callable[[RequestInput], Iterable[MachineRequest]],
+    demand: PodRequests,
     is_autoscaler_connected: Callable[[Group], bool],
 ) -> tuple[SourceRow, ...]:
     """Return the rows. A new claim is named after the first request."""
@@ -33,11 +34,11 @@ def source_table(
         SourceRow(partial(window_requests, schedule_states)),
         SourceRow(dependency_requests),
         SourceRow(autoscaler_requests),
-        SourceRow(pod_requests),
+        SourceRow(partial(pod_requests, demand.workloads.view)),
         SourceRow(rollout_requests),
         SourceRow(maintenance_requests),
         SourceRow(manual_power_on_requests),
         SourceRow(upgrade_requests, is_last_resort=True),
-        SourceRow(current_pod_requests, is_last_resort=True),
+        SourceRow(demand, is_last_resort=True),
         SourceRow(partial(busy_node_requests, is_autoscaler_connected), is_last_resort=True),
     )

@@ -152,7 +152,7 @@ class Candidates:
 
     def _why_not_ready_soon(self, entry: Candidate, claim: NodeClaim, node: CoreNode | None) -> Rejection | None:
         """Return why a pending or booting claim is not expected to become ready soon, or None."""
-        if not wakes_machine(claim) and observed_power(node) is PowerState.OFF:
+        if not (wakes_machine(claim) or claim.status.power_requested_at) and observed_power(node) is PowerState.OFF:
             return _unavailable("is waiting to be powered on manually")
         if (record := ShutdownRecord.read(entry.slot)).is_old_boot(node) and record.ended_at is not None:
             seconds = self._settings.power_off_wait + self._settings.heartbeat_timeout

@@ -39,8 +39,10 @@ from homelab_autoscaler.demand.idle_claims import (
     is_watched,
     release_due_at,
 )
+from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.plan import WakePlanner, min_size_request
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
+from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import BlockingPod, is_lasting, is_workload
 from homelab_autoscaler.lifecycle import activity
@@ -58,14 +60,13 @@ from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
     from datetime import datetime
 
     from homelab_api.core import CoreNode
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.machine_needs import MachineNeeds
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.demand.usage import Usage
     from homelab_autoscaler.settings import Settings
@@ -195,7 +196,7 @@ def stored_needing_pod(claim: NodeClaim) -> str:
     return stored_need(claim).removeprefix("Pod ").partition(" ")[0]
 
 
-def pod_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+def pod_requests(get_view: Callable[[], ClusterView | None], inputs: RequestInput) -> Iterator[MachineRequest]:
     """Request the machine for its pods and for the idle timeout after them, as the claim's `Idle` condition shows."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.live_claim
     if claim is None or not is_for_pods(claim) or has_idle_timeout_ended(claim):
@@ -204,7 +205,9 @@ def pod_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     if claim.is_starting_up:
         # A wait for a running machine's Node has no deadline, so only a pod that still needs it may keep the claim.
         if claim_created_for(inputs, WAKE_ON_DEMAND) and not unusable_node_wait(snapshot):
-            yield MachineRequest(WAKE_ON_DEMAND, claim.spec.requested_by or "")
+            was_started = claim.status.power_requested_at is not None and not snapshot.unfinished_jobs()
+            wakes = not was_started or _may_pod_wait(get_view(), snapshot.slot, snapshot.group)
+            yield MachineRequest(WAKE_ON_DEMAND, claim.spec.requested_by or "", wakes=wakes)
     elif idle and stored_need(claim):
         # A foreign cordon suggests that a machine is down for repairs, and no pod could use it anyway.
         wakes = idle.reason == NEEDED_BY_PODS and not (snapshot.node and has_lasting_cordon(snapshot.node))
@@ -214,6 +217,15 @@ def pod_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     else:
         until = release_due_at(claim, snapshot.group)
         yield MachineRequest(WAKE_ON_DEMAND, "the idle timeout", until, wakes=False, end="until the machine is idle")
+
+
+def _may_pod_wait(view: ClusterView | None, slot: Node, group: Group | None) -> bool:
+    """Return False if the reason for a boot has certainly gone, so that its startup is not repeated."""
+    if view is None or group is None or group.spec.min_size or any(_unschedulable_pods(view, group)):
+        return True
+    if slot.spec.kubernetes_node_name and any(map(is_workload, view.pods_on(slot.spec.kubernetes_node_name))):
+        return True
+    return bool(MachineNeeds(view, Trigger()).of_slot(slot))
 
 
 def find_min_size_request(inputs: RequestInput) -> MachineRequest | None:

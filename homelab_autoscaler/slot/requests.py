@@ -97,7 +97,7 @@ class StoredRequests(RecordWithDefaults):
     claim_expires_at: Time | None = None
     """The last known `spec.expiresAt` of that claim. A user who changes it sets *on* again."""
     retry_after: Text = ""
-    """The UID of the last finished claim when a user made a request. Its backoff does not delay the next claim."""
+    """The UID of the latest claim when a user made a request. The claim after it has no backoff, and is attempt 1."""
 
     @classmethod
     def if_unreadable(cls) -> None:

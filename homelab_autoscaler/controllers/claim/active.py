@@ -191,7 +191,9 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
     is_users = (claim.is_applied and source_of(claim) is MANUAL) or has_new_user_request(replace(snapshot, slot=slot))
-    attempt = next_attempt(slot.status.last_claim, snapshot.now, deps.settings, resets=is_users or snapshot.is_running)
+    last = slot.status.last_claim
+    streak = None if last and last.uid == snapshot.stored_requests.retry_after else last
+    attempt = next_attempt(streak, snapshot.now, deps.settings, resets=is_users or snapshot.is_running)
     requests = [request.to_status() for request in deps.request_input(snapshot).counted[:MAX_REQUESTS]]
     return deps.claim_status.set_attempt(claim, attempt, requests)
 

@@ -15,15 +15,19 @@ from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot, complete_before_heartbeat_expires
+from homelab_autoscaler.controllers.slot.power_on import adopt
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.lifecycle.guards.base import GuardInput
+from homelab_autoscaler.lifecycle.guards.shutdown import adoptable
 from homelab_autoscaler.lifecycle.next_claim import claim_due_at, describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch, scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.requests import RequestInput, find_veto
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.lifecycle.user_requests import is_test_over, updated_record
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
-from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
 from homelab_autoscaler.slot.requests import why_unreadable
 from homelab_autoscaler.ups.shedding import claim_to_shed
 
@@ -62,6 +66,8 @@ def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
         return stop_and_requeue(deps, snapshot) if was_released else StepResult(deps.after_retry_interval(snapshot.now))
     if (request := find_next_request(inputs)) is None:
         return result
+    if _awaits_adoption(deps, snapshot):
+        return adopt(deps, snapshot)
     due_at = claim_due_at(inputs)
     if due_at is not None and due_at <= snapshot.now:
         if _create_claim(deps, snapshot):
@@ -71,6 +77,14 @@ def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
         complete_before_heartbeat_expires(deps, snapshot.slot)
     waiting = conditions.still_requested(describe_next_claim(inputs, request))
     return result | StepResult(due_at or deps.after_retry_interval(snapshot.now), (waiting,))
+
+
+def _awaits_adoption(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    """Return whether to store an adoption first. After its first claim, a slot no longer counts as new."""
+    record = snapshot.stored_requests
+    inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, deps.settings, deps.operator, "")
+    is_decided = record.adopted or record.untested or is_under_test(snapshot.slot) or why_unreadable(snapshot.slot)
+    return snapshot.is_running and not is_decided and adoptable(inputs) is not None
 
 
 def _next_change_at(deps: ControllerDependencies, inputs: RequestInput) -> datetime | None:

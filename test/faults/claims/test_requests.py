@@ -226,6 +226,24 @@ class TestOneClaim:
         assert cluster.refetch(claim).wants_machine
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("first", [Call.MANUAL, Call.DEPENDENCY, Call.MANUAL_POWER_ON])
+def test_running_machine_is_adopted_although_another_request_comes_first(cluster, first):
+    cluster.kill_operator()
+    keep_for = {"keepFor": "2m"} if first is Call.MANUAL_POWER_ON else None
+    cluster.apply_group(adoptRunningMachines=True, manualPowerOn=keep_for)
+    cluster.add_standalone_machine(on=True, **FAST)
+    cluster.run(10)
+    if first is Call.MANUAL:
+        run_cli(cluster, "claim m --for 2m")
+    elif first is Call.DEPENDENCY:
+        cluster.add_machine("guest", slot={"dependsOn": ["m"]}, **FAST)
+        run_cli(cluster, "claim guest --for 2m")
+    cluster.start()
+    cluster.run(900)
+    assert (sources(cluster), cluster.commands()) == ({Call.ADOPT}, [])
+
+
 class TestUserSetting:
     @pytest.mark.parametrize("flags", ["", "--wait"])
     def test_later_command_wins_and_says_what_it_replaced(self, cluster, flags):
@@ -321,6 +339,17 @@ class TestFailedClaim:
         assert "its claim failed" in run_cli(cluster, "claim m --timeout 5m")
         cluster.set_power_script("on", "m")
         wait_until_ready(cluster, within=180)
+
+    @pytest.mark.slow
+    def test_new_on_during_the_second_boot_allows_three_more(self, cluster):
+        add_machine(cluster)
+        cluster.set_power_script("on", "m", code=1, commands_sent=0, seconds=20)
+        run_cli(cluster, "claim m")
+        cluster.until("the second boot", lambda: (claim := live_claim(cluster)) and claim.status.attempt == 2, step=5)
+        run_cli(cluster, "claim m --for 8h")
+        cluster.until("exhausted", lambda: cluster.condition(cluster.slot(), "Exhausted"), step=10)
+        claims = sorted(cluster.claims(), key=lambda claim: claim.spec.requested_at)
+        assert [claim.status.attempt for claim in claims] == [1, 2, 1, 2, 3]
 
     @pytest.mark.exhaustive
     def test_machine_that_comes_up_is_claimed_despite_the_attempt_limit(self, cluster):

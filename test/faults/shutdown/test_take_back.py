@@ -291,6 +291,17 @@ def test_request_gets_a_power_cycle_if_a_delayed_stop_stays_possible(cluster, re
     cluster.until("the machine boots again", lambda: cluster.commands() == ["on", "off", "on"], within=300, step=10)
 
 
+@pytest.mark.slow
+def test_returned_machine_gets_no_claims_while_a_delayed_stop_stays_possible(cluster):
+    refuse_after_unconfirmed_command(cluster, UNBOUNDED_STOP)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    cluster.run(30)
+    cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    request_by_pod(cluster)
+    assert_stays_cordoned(cluster, 20)
+    assert not [claim.name for claim in cluster.claims() if claim.status.reason == "DeadlineExceeded"]
+
+
 @pytest.mark.exhaustive
 def test_refusal_after_a_before_container_proves_nothing(cluster):
     fail_shutdowns(cluster, ExitCode.INHIBITED)

@@ -430,6 +430,23 @@ def test_idle_machine_that_a_user_shut_down_is_not_woken(cluster, card, slot):
 
 
 @pytest.mark.slow
+def test_interrupted_boot_is_repeated_only_while_a_pod_waits(cluster):
+    cluster.apply_group(wakeOnDemand={})
+    for name in "mn":
+        cluster.add_machine(name, slot={"nodeCapacity": CAPACITY} | redfish_slot_spec(name))
+    create_pending_pod(cluster.client, "first")
+    cluster.run(20)
+    (name,) = (claim.slot_name for claim in cluster.claims())
+    cluster.client.delete(Pod, "first", NAMESPACE, grace_period=0)
+    cut_power(cluster, name)
+    cluster.run(120)
+    assert job_commands(cluster, name) == ["on"]
+    create_pending_pod(cluster.client, "p")
+    cluster.until("scheduled", lambda: scheduled_on(cluster), within=120)
+    assert [claim.slot_name for claim in cluster.claims()] == [name]
+
+
+@pytest.mark.slow
 def test_switch_outage_runs_one_job_at_a_time_for_each_machine_and_powers_nothing_off(cluster, card):
     machines = "mno"
     for index, name in enumerate(machines):
