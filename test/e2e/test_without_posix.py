@@ -42,7 +42,7 @@ def test_power_test_completes(lab):
 @pytest.mark.exhaustive
 def test_claim_does_not_send_ctrl_c_to_its_command(lab):
     """Windows has already sent it, and Python cannot send it there."""
-    command = ("sh", "-c", "kill -INT $PPID; sleep 1; exit 7")
+    command = ("sh", "-c", "sleep 1; kill -INT $PPID; sleep 1; exit 7")  # A signal during the start is forwarded.
     assert lab.run(*CLI, "claim", "rack-2", "--", *command, check=False).returncode == 7
 
 

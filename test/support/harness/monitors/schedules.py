@@ -219,7 +219,9 @@ class ClaimKeptDuringWindow(Monitor):
         has_request_ended = bool(listed_sources(entry.before) & _SOURCES_BY_END_REASON.get(reason, set()))
         others = (claim for claim in state.claims(slot) if claim is not entry.after)
         has_request_ended |= reason == "DeletedByHand" and any(map(is_deleted_by_user, others))
-        if window.body["spec"].get("mode") != "OnDemand" or not has_request_ended or record.adopted or record.untested:
+        reasons = {condition.get("reason") for condition in entry.before.get("status", {}).get("conditions", ())}
+        is_adopted = record.adopted and "IdleTimeoutEnded" not in reasons  # The slot's record is updated afterwards.
+        if window.body["spec"].get("mode") != "OnDemand" or not has_request_ended or is_adopted or record.untested:
             yield f"claim {entry.name} was ended by a manager while its window is open"
 
 

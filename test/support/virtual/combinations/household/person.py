@@ -468,7 +468,8 @@ class Household(Homelab):
         windows = [{"from": f"{start:%H:%M}", "to": f"{end:%H:%M}"}]
         self.cluster.apply_schedule(computer.name, computer.name, schedule={"windows": windows}, mode=mode)
         computer.mode = mode
-        computer.window = tuple(self.cluster.seconds + (time - now).total_seconds() for time in (start, end))
+        # One microsecond covers floating-point errors.
+        computer.window = tuple(self.cluster.seconds + (time - now).total_seconds() - 1e-6 for time in (start, end))
         return f"it gets the window {start:%H:%M}-{end:%H:%M} in mode {mode}"
 
     def delete_schedule(self, computer: Computer) -> str:
