@@ -192,7 +192,7 @@ class Computer:
             self.answered_in_use &= self.logged_in  # A session survives only a suspend.
         if machine.power is Power.OFF and (self.is_standalone or not machine.behaviour.suspends):
             self.forced_until = -math.inf
-        if machine.power is Power.UP and not self.ordered_off:
+        if machine.power is Power.UP and not self.ordered_off and not self.probe_fault:  # Otherwise the boot fails.
             self.may_be_restored = self.under_test
         if machine.power is Power.STOPPING and not machine.behaviour.suspends:
             self.end_sessions()
