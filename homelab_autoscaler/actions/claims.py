@@ -96,8 +96,10 @@ def claim(actor: Actor, slot: Node, until: datetime | None, *, replaces_off: boo
 def with_retry(slot: Node, record: StoredRequests) -> StoredRequests:
     """Return the record for a user's new request, which resets the backoff and the count of failed boots."""
     last = slot.status.last_claim
-    failed_uid = last.uid if last and last.phase is ClaimPhase.FAILED else ""
-    return replace(record, retry_after=failed_uid and (record.claim.partition("/")[2] or failed_uid))
+    if last is None or last.phase is not ClaimPhase.FAILED:
+        return replace(record, retry_after="")
+    _, _, current_uid = record.claim.partition("/")  # The next attempt may have begun.
+    return replace(record, retry_after=current_uid or last.uid)
 
 
 def check_claimable(actor: Actor, slot: Node) -> None:
