@@ -44,7 +44,8 @@ def rollout_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
 def is_cancelled(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim]) -> bool:
     """Return whether the machine has failed, or a user has deleted its claim, since the rollout began."""
     last = slot.status.last_claim
-    if last and last.finished_at and last.finished_at > entry.since and last.reason in _FINAL_REASONS:
+    finished_at = last.finished_at if last and last.reason in _FINAL_REASONS else None
+    if finished_at and finished_at.replace(microsecond=0) > entry.since:  # The record has whole seconds.
         return True
     return any(claim.active and claim.deleting and end_reason(claim) in _FINAL_REASONS for claim in claims)
 

@@ -128,6 +128,21 @@ def test_version_that_never_becomes_ready_keeps_the_machine_on_once_for_15_minut
         assert "WakeOnDemandNotReady" in cluster.reasons("m")
 
 
+@pytest.mark.slow
+def test_rollout_that_begins_in_the_second_in_which_a_deleted_claim_ends_wakes_the_machine(cluster):
+    cluster.run(0.2)
+    cluster.restart()
+    agent = sleeping_pool(cluster)
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.delete_claim(claim, "DeletedByHand")
+    cluster.until("off", lambda: cluster.power() == "off")
+    agent.set_image("v2")
+    cluster.until("the claim has ended", lambda: not cluster.refetch(claim))
+    assert cluster.slot().status.last_claim.finished_at.microsecond
+    cluster.until("rolled out", agent.is_rolled_out, within=60)
+    assert boots(cluster) == 2
+
+
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("ending", ["failed boot", "unclaim"])
 def test_wake_that_ends_early_is_not_repeated(cluster, ending):
