@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
@@ -36,7 +37,6 @@ from homelab_autoscaler.cli.wait import (
     ready_goal,
     wait_seconds,
 )
-from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.standalone import LEFT_ON
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
@@ -54,6 +54,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 _LASTING_CONDITIONS = frozenset({SlotCondition.NEEDS_HUMAN, SlotCondition.INVALID_SLOT, SlotCondition.PROTECTED})
+_REACTION_TIME = timedelta(seconds=10)
+"""For this long after a command, the status may still show a problem that the command has ended."""
 
 MachinesArgument = Annotated[
     list[str] | None,
@@ -230,7 +232,7 @@ def unclaim(
         apply_to_each(cluster, slots, action, seconds)
 
 
-def _release_goal(slot: Node) -> Goal:
+def _release_goal(slot: Node, released_at: datetime) -> Goal:
     """Return the goal that the operator has seen the release, and the machine is off or stays on for another reason."""
     reason = why_stays_on(slot, by_user=False)
 
@@ -244,7 +246,7 @@ def _release_goal(slot: Node) -> Goal:
             }
             is_current = all(exists.get(source, True) for source in current_sources(claim))
             return is_current and any(not entry.overruled_by for entry in machine.slot.status.requests)
-        return claim is None if reason else _is_off(machine)
+        return claim is None if reason else _is_off(released_at, machine)
 
     def describe(snapshot: PoolSnapshot) -> str:
         machine = find_machine(snapshot, slot.namespace, slot.name)
@@ -272,10 +274,10 @@ def _release(cluster: Cluster, slot: Node, *, only_on: bool) -> Goal | None:
             explain = cluster.command("explain", slot.name)
             raise CommandError(f"{error} If it is still on, run `{explain}` to see why.") from error
         typer.echo(f"{slot.name} is already released; see `{cluster.command('explain', slot.name)}`")
-    return _release_goal(slot)
+    return _release_goal(slot, cluster.clock.now())
 
 
-def _is_off(machine: MachineObjects) -> bool:
+def _is_off(changed_at: datetime, machine: MachineObjects) -> bool:
     """Return whether the machine is off and its claims are finished.
 
     Raises:
@@ -288,12 +290,9 @@ def _is_off(machine: MachineObjects) -> bool:
         raise CommandError("it is reclaimed, so it stays on")
     if machine.observation.is_running and (reason := why_stays_on(machine.slot)):
         raise CommandError(f"it stays on, because {reason}")
-    # Until the operator has seen a keep-off, the slot still has the conditions that a keep-off ends.
-    is_ordered_off = machine.observation.is_running and (machine.claim or find_keep_off(machine.slot, machine.at))
     for condition in (*status.conditions, *(machine.claim.status.conditions if machine.claim else ())):
-        if condition.status != "True" or (is_ordered_off and condition.reason in {LEFT_ON, PROBE_FAILED}):
-            continue
-        if condition.type in _LASTING_CONDITIONS or condition.reason == LEFT_ON:
+        is_lasting = condition.type in _LASTING_CONDITIONS or condition.reason == LEFT_ON
+        if is_lasting and condition.status == "True" and machine.at >= changed_at + _REACTION_TIME:
             raise CommandError(condition.message)
     return status.display_status is DisplayStatus.OFF and not any(other.holds_machine for other in machine.claims)
 
@@ -347,7 +346,7 @@ def keep_off(
 
 def _keep_off(cluster: Cluster, until: datetime | None, slot: Node, *, force: bool = False) -> Goal:
     print_outcome(claims.keep_off(replace(actor_for(cluster), name=_username(cluster)), slot, until, force=force))
-    return machine_goal(slot, "off", _is_off)
+    return machine_goal(slot, "off", partial(_is_off, cluster.clock.now()))
 
 
 def _undo_keep_off(cluster: Cluster, slot: Node) -> None:
