@@ -126,6 +126,18 @@ def test_guest_waits_for_readiness_probe_of_its_host(cluster):
     wait(cluster, lambda: cluster.phase(claim) == "ready", within=120)
 
 
+@pytest.mark.slow
+def test_guest_starts_once_its_host_responds_despite_the_attempt_limit(cluster):
+    cluster.apply_group(wakeOnDemand=ON_DEMAND)
+    cluster.prober.silent.add("host")
+    add_host(cluster)
+    add_guest(cluster, nodeCapacity=CAPACITY)
+    create_pending_pod(cluster.client, "p")
+    cluster.until("exhausted", lambda: cluster.condition(cluster.slot("host"), "Exhausted"), within=3600, step=20)
+    cluster.prober.silent.clear()
+    wait(cluster, lambda: cluster.get(Pod, "p").spec.node_name, within=240)
+
+
 OBSTACLES = {
     "dead": lambda cluster: cluster.make_unbootable("host"),
     "kept off": lambda cluster: cluster.annotate(cluster.slot("host"), StoredRequests(off=Off()).to_annotation()),
