@@ -51,10 +51,20 @@ class ObstacleKind(Enum):
     CORDONED = auto()
     ON = auto()
     KUBELET_ALIVE = auto()
-    JOB_RUNNING = auto()
+    POWER_ACTION_RUNNING = auto()
     SHUTDOWN_PENDING = auto()
 
 
+ENDED_BY_SHUTDOWN: Final = frozenset(
+    {
+        ObstacleKind.CLAIMED,
+        ObstacleKind.ON,
+        ObstacleKind.KUBELET_ALIVE,
+        ObstacleKind.POWER_ACTION_RUNNING,
+        ObstacleKind.SHUTDOWN_PENDING,
+    }
+)
+"""The obstacles that disappear when a shutdown succeeds."""
 IGNORED_WHILE_RUNNING: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
 """The obstacles that do not apply to a machine that `is_running_and_free`."""
 
@@ -134,7 +144,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.HOST_UNAVAILABLE, problem)
     yield from _power_obstacles(inputs)
     if TakeBack(slot, inputs.claims).awaits_delayed_stop(inputs.node, now, settings):  # A claim would fail at once.
-        yield Obstacle(ObstacleKind.JOB_RUNNING, "its power device may still carry out the last shutdown")
+        yield Obstacle(ObstacleKind.POWER_ACTION_RUNNING, "its power device may still carry out the last shutdown")
 
 
 def _spec_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
@@ -185,7 +195,7 @@ def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
     elif cordon := find_cordon_obstacle(inputs.slot, inputs.group, inputs.node):
         yield cordon
     if any(not job.finished for job in inputs.jobs):
-        yield Obstacle(ObstacleKind.JOB_RUNNING, "one of its Jobs is still running")
+        yield Obstacle(ObstacleKind.POWER_ACTION_RUNNING, "one of its Jobs is still running")
     if any(has_pending_shutdown(claim, inputs) for claim in inputs.claims):
         yield Obstacle(ObstacleKind.SHUTDOWN_PENDING, "its last shutdown is not confirmed yet")
     if find_orphaned_shutdown(inputs.slot, inputs.claims, inputs.jobs) is not None:

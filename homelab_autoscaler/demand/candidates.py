@@ -14,6 +14,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, PowerState
 from homelab_autoscaler.claim.attempts import creation_backoff
 from homelab_autoscaler.claim.availability import (
+    ENDED_BY_SHUTDOWN,
     IGNORED_WHILE_RUNNING,
     ObstacleKind,
     find_obstacles,
@@ -26,7 +27,7 @@ from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
+from homelab_autoscaler.demand.shutdown_wait import ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
 from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusable_reason
 from homelab_autoscaler.phase.observation import observe

@@ -9,7 +9,6 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1 import ClaimPhase
-from homelab_autoscaler.claim.availability import ObstacleKind
 from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
@@ -23,16 +22,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.claim.availability import AvailabilityInput
     from homelab_autoscaler.settings import Settings
 
-ENDED_BY_SHUTDOWN: Final = frozenset(
-    {
-        ObstacleKind.CLAIMED,
-        ObstacleKind.ON,
-        ObstacleKind.KUBELET_ALIVE,
-        ObstacleKind.JOB_RUNNING,
-        ObstacleKind.SHUTDOWN_PENDING,
-    }
-)
-"""The obstacles that disappear when a shutdown succeeds."""
 _STEP_TIMEOUT: Final = timedelta(minutes=5)
 """How long pods wait for the drain, and then for the shutdown Job."""
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF
-from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
+from homelab_autoscaler.claim.availability import ENDED_BY_SHUTDOWN, AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.sources import (
     DEPENDENCY,
     FROM_USERS,
@@ -39,13 +39,6 @@ if TYPE_CHECKING:
 
 _RETRY_DELAY: Final = timedelta(minutes=1)
 """A host is unavailable for this long after a failed boot, so that pending pods try another machine first."""
-_BRIEF_OBSTACLES: Final = {
-    ObstacleKind.CLAIMED,
-    ObstacleKind.ON,
-    ObstacleKind.KUBELET_ALIVE,
-    ObstacleKind.JOB_RUNNING,
-    ObstacleKind.SHUTDOWN_PENDING,
-}
 _CONFIG_ERRORS: Final = {SlotCondition.INVALID_SLOT, SlotCondition.UNKNOWN_GROUP}
 
 
@@ -67,7 +60,7 @@ def _host_problems(host: SlotSnapshot, inputs: RequestInput) -> Iterator[str]:
     """Yield the reasons why the host cannot get a ready claim now, other than a boot or a shutdown in progress."""
     slot, claim = host.slot, host.owning_claim
     is_claimed = claim is not None and claim.wants_machine
-    ignored = _BRIEF_OBSTACLES | ({ObstacleKind.EXHAUSTED} if is_claimed else set())
+    ignored = ENDED_BY_SHUTDOWN | ({ObstacleKind.EXHAUSTED} if is_claimed else set())
     state = AvailabilityInput(slot, host.claims, host.jobs, host.node, host.is_reclaimed, group=host.group)
     yield from (
         entry.message for entry in find_obstacles(state, host.now, inputs.settings) if entry.kind not in ignored

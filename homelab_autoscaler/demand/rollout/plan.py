@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.meta import abbreviate, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState
-from homelab_autoscaler.claim.availability import find_obstacles, is_running_and_free
+from homelab_autoscaler.claim.availability import ENDED_BY_SHUTDOWN, find_obstacles, is_running_and_free
 from homelab_autoscaler.claim.sources import ROLLOUT, current_sources, source_of
 from homelab_autoscaler.demand.candidates import Candidates
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
@@ -23,7 +23,6 @@ from homelab_autoscaler.demand.rollout.detect import (
     was_forced_off,
 )
 from homelab_autoscaler.demand.rollout.requests import ROLLOUT_TIMEOUT, ends_at, is_cancelled
-from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.moved_pods import owner_uid

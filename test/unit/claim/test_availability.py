@@ -24,5 +24,5 @@ def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings)
         ObstacleKind.CLAIMED,
         ObstacleKind.SHARED_NODE,
     ]
-    assert causes(jobs=[make.job()], node=make.node()) == [ObstacleKind.ON, ObstacleKind.JOB_RUNNING]
+    assert causes(jobs=[make.job()], node=make.node()) == [ObstacleKind.ON, ObstacleKind.POWER_ACTION_RUNNING]
     assert causes(node=make.node("False")) == [ObstacleKind.KUBELET_ALIVE]
