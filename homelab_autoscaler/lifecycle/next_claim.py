@@ -66,7 +66,7 @@ def describe_next_claim(inputs: RequestInput, request: MachineRequest) -> str:
 
 
 def has_new_user_request(snapshot: SlotSnapshot) -> bool:
-    """Return whether a user has requested the machine since its last claim finished. That ends any backoff."""
+    """Return whether a user has requested the machine since its last claim. That resets backoff and attempts."""
     last, test = snapshot.slot.status.last_claim, find_active_test(snapshot.slot, snapshot.now)
     if last is None or last.finished_at is None:
         return True

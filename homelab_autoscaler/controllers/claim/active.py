@@ -190,10 +190,9 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     slot = snapshot.slot
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
-    is_users = (claim.is_applied and source_of(claim) is MANUAL) or has_new_user_request(replace(snapshot, slot=slot))
-    last = slot.status.last_claim
-    streak = None if last and last.uid == snapshot.stored_requests.retry_after else last
-    attempt = next_attempt(streak, snapshot.now, deps.settings, resets=is_users or snapshot.is_running)
+    last = None if has_new_user_request(replace(snapshot, slot=slot)) else slot.status.last_claim
+    resets = (claim.is_applied and source_of(claim) is MANUAL) or snapshot.is_running
+    attempt = next_attempt(last, snapshot.now, deps.settings, resets=resets)
     requests = [request.to_status() for request in deps.request_input(snapshot).counted[:MAX_REQUESTS]]
     return deps.claim_status.set_attempt(claim, attempt, requests)
 
