@@ -1019,7 +1019,7 @@ spec:
       the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin
     reason: Forbidden
   - expression: variables.new == variables.old || !variables.new.matches('\\\\u00[4-7]') && (variables.isAuthor
-      || variables.new.matches('^(\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("retryAfter":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true)?\\})?$'))
+      || variables.new.matches('^(\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true)?\\})?$'))
     message: you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler
       claim`
     reason: Forbidden

@@ -97,9 +97,9 @@ def with_retry(slot: Node, record: StoredRequests) -> StoredRequests:
     """Return the record for a user's new request, which resets the backoff and the count of failed boots."""
     last = slot.status.last_claim
     if last is None or last.phase is not ClaimPhase.FAILED:
-        return replace(record, retry_after="")
-    _, _, current_uid = record.claim.partition("/")  # The next attempt may have begun.
-    return replace(record, retry_after=current_uid or last.uid)
+        return replace(record, retry_after_claim="")
+    # The next attempt may already have begun. Its claim is then the latest.
+    return replace(record, retry_after_claim=record.claim_uid or last.uid)
 
 
 def check_claimable(actor: Actor, slot: Node) -> None:

@@ -71,7 +71,7 @@ def has_new_user_request(snapshot: SlotSnapshot) -> bool:
     if last is None or last.finished_at is None:
         return True
     is_new_test = test is not None and last.finished_at <= test.until - MAX_POWER_CYCLE_TEST_DURATION
-    return is_new_test or snapshot.stored_requests.retry_after == last.uid
+    return is_new_test or snapshot.stored_requests.retry_after_claim == last.uid
 
 
 def _backoff_end(inputs: RequestInput) -> datetime | None:

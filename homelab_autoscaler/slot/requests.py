@@ -96,12 +96,17 @@ class StoredRequests(RecordWithDefaults):
     """`<slot UID>/<claim UID>` of the claim that serves these requests. They end if a user deletes it."""
     claim_expires_at: Time | None = None
     """The last known `spec.expiresAt` of that claim. A user who changes it sets *on* again."""
-    retry_after: Text = ""
+    retry_after_claim: Text = ""
     """The UID of the latest claim when a user made a request. The claim after it has no backoff, and is attempt 1."""
 
     @classmethod
     def if_unreadable(cls) -> None:
         """The webhook rejects an unreadable value. If one is stored anyway, it blocks boots and powers nothing off."""
+
+    @property
+    def claim_uid(self) -> str:
+        """The claim's UID in `claim`, or ""."""
+        return self.claim.partition("/")[2]
 
     @property
     def has_requests(self) -> bool:

@@ -123,7 +123,12 @@ def test_author_can_request_a_power_test_but_no_adoption(write, author):
 def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, by):
     others = {"off": Off(LATER, by, LATER), "adopted": True, "untested": True}
     scripts = {f"{index:08x}": UserRequest(LATER, by) for index in range(MAX_SCRIPTS)}
-    own = {"on": On(LATER, by, applied="slot/claim"), "scripts": scripts, "claim": "slot/claim", "retry_after": "uid"}
+    own = {
+        "on": On(LATER, by, applied="slot/claim"),
+        "scripts": scripts,
+        "claim": "slot/claim",
+        "retry_after_claim": "uid",
+    }
     own["claim_expires_at"] = LATER
     assert {*others, *own} == {field.name for field in fields(StoredRequests)}
     write(claimer, StoredRequests(**others).serialize(), StoredRequests(**others, **own).serialize())

@@ -54,7 +54,7 @@ _FLAT_OBJECT: Final = rf'\{{({_JSON_STRING}|[^{{}}"])*\}}'
 _SERIALIZED_REQUESTS: Final = (
     rf'^(\{{("adopted":true,?)?("claim":{_JSON_STRING},?)?("claimExpiresAt":{_JSON_STRING},?)?'
     rf'("off":{_FLAT_OBJECT},?)?("on":{_FLAT_OBJECT},?)?'
-    rf'("retryAfter":{_JSON_STRING},?)?("scripts":\{{("\w{{4,}}":{_FLAT_OBJECT},?)*\}},?)?("untested":true)?\}})?$'
+    rf'("retryAfterClaim":{_JSON_STRING},?)?("scripts":\{{("\w{{4,}}":{_FLAT_OBJECT},?)*\}},?)?("untested":true)?\}})?$'
 )
 """Matches the result of `StoredRequests.serialize`, or "". No key can repeat, and no script can have the ID `off`."""
 
