@@ -53,7 +53,7 @@ def exhausted_until(last_claim: LastClaim | None, settings: Settings) -> datetim
 def next_attempt(last_claim: LastClaim | None, now: datetime, settings: Settings, *, resets: bool = False) -> int:
     """Return the attempt number for a new claim: one more than the last during a streak, otherwise 1.
 
-    An exhausted slot restarts at 1 after the cooldown, or with `resets`, which is for an applied claim or a running machine.
+    An exhausted slot restarts at 1 after the cooldown, or at once with `resets`.
     """
     if last_claim is None or last_claim.last_failure_at is None:
         return 1

@@ -137,7 +137,8 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     if is_under_test(slot):
         yield Obstacle(ObstacleKind.POWER_CYCLE_TEST, "a power test is running")
     yield from _spec_obstacles(inputs)
-    if is_exhausted(slot.status.last_claim, now, settings) and inputs.observation.gate_blocker:  # It needs a boot.
+    # The attempt limit applies to boots, so a machine that is already usable can be claimed.
+    if is_exhausted(slot.status.last_claim, now, settings) and inputs.observation.gate_blocker:
         until = exhausted_until(slot.status.last_claim, settings)
         yield Obstacle(ObstacleKind.EXHAUSTED, "too many of its boots failed in a row", until)
     if problem := reported_host_problem(slot):

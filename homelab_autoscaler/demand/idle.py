@@ -206,7 +206,7 @@ def pod_requests(get_view: Callable[[], ClusterView | None], inputs: RequestInpu
         # A wait for a running machine's Node has no deadline, so only a pod that still needs it may keep the claim.
         if claim_created_for(inputs, WAKE_ON_DEMAND) and not unusable_node_wait(snapshot):
             was_started = claim.status.power_requested_at is not None and not snapshot.unfinished_jobs()
-            wakes = not was_started or _may_pod_wait(get_view(), snapshot.slot, snapshot.group)
+            wakes = not was_started or _may_be_needed(get_view(), snapshot.slot, snapshot.group)
             yield MachineRequest(WAKE_ON_DEMAND, claim.spec.requested_by or "", wakes=wakes)
     elif idle and stored_need(claim):
         # A foreign cordon suggests that a machine is down for repairs, and no pod could use it anyway.
@@ -219,8 +219,8 @@ def pod_requests(get_view: Callable[[], ClusterView | None], inputs: RequestInpu
         yield MachineRequest(WAKE_ON_DEMAND, "the idle timeout", until, wakes=False, end="until the machine is idle")
 
 
-def _may_pod_wait(view: ClusterView | None, slot: Node, group: Group | None) -> bool:
-    """Return False if the reason for a boot has certainly gone, so that its startup is not repeated."""
+def _may_be_needed(view: ClusterView | None, slot: Node, group: Group | None) -> bool:
+    """Return whether a pod or `minSize` may still need the machine. If not, its startup is not repeated."""
     if view is None or group is None or group.spec.min_size or any(_unschedulable_pods(view, group)):
         return True
     if slot.spec.kubernetes_node_name and any(map(is_workload, view.pods_on(slot.spec.kubernetes_node_name))):

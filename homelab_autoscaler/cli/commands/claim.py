@@ -278,7 +278,7 @@ def _release(cluster: Cluster, slot: Node, *, only_on: bool) -> Goal | None:
 
 
 def _is_off(changed_at: datetime, machine: MachineObjects) -> bool:
-    """Return whether the machine is off and its claims are finished.
+    """Return whether the machine is off and its claims are finished. `changed_at` is the time of the user's command.
 
     Raises:
         CommandError: The machine stays on until a user acts.

@@ -220,7 +220,8 @@ class ClaimKeptDuringWindow(Monitor):
         others = (claim for claim in state.claims(slot) if claim is not entry.after)
         has_request_ended |= reason == "DeletedByHand" and any(map(is_deleted_by_user, others))
         reasons = {condition.get("reason") for condition in entry.before.get("status", {}).get("conditions", ())}
-        is_adopted = record.adopted and "IdleTimeoutEnded" not in reasons  # The slot's record is updated afterwards.
+        # The idle timeout ends an adoption, but the slot's record can show that later than the claim.
+        is_adopted = record.adopted and "IdleTimeoutEnded" not in reasons
         if window.body["spec"].get("mode") != "OnDemand" or not has_request_ended or is_adopted or record.untested:
             yield f"claim {entry.name} was ended by a manager while its window is open"
 
