@@ -14,6 +14,16 @@ from homelab_autoscaler.cli.app import COMMANDS
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 CLI = (sys.executable, str(Path(__file__).parents[1] / "support/without_posix.py"))
+# The CLI always forwards SIGTERM. Its return shows that the CLI has started the command, and then that it saw SIGINT.
+PRESS_CTRL_C = """
+import os, signal, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM})
+for numbers in [signal.SIGTERM], [signal.SIGINT, signal.SIGTERM]:
+    for number in numbers:
+        os.kill(os.getppid(), number)
+    signal.sigwait({signal.SIGTERM})
+sys.exit(1 if signal.SIGINT in signal.sigpending() else 7)
+"""
 
 
 def run(*arguments):
@@ -42,8 +52,7 @@ def test_power_test_completes(lab):
 @pytest.mark.exhaustive
 def test_claim_does_not_send_ctrl_c_to_its_command(lab):
     """Windows has already sent it, and Python cannot send it there."""
-    command = ("sh", "-c", "sleep 1; kill -INT $PPID; sleep 1; exit 7")  # A signal during the start is forwarded.
-    assert lab.run(*CLI, "claim", "rack-2", "--", *command, check=False).returncode == 7
+    assert lab.run(*CLI, "claim", "rack-2", "--", sys.executable, "-c", PRESS_CTRL_C, check=False).returncode == 7
 
 
 @pytest.mark.exhaustive
