@@ -152,7 +152,7 @@ nav:
       - design/schedules.md
       - design/schedule-rules.md
       - design/reclaim.md
-      - design/powered-on.md
+      - design/boots.md
       - design/wake-on-demand.md
       - design/ups.md
       - design/standalone-machines.md

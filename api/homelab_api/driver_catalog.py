@@ -62,8 +62,6 @@ class DriverCapabilities:
     stop_delay: Callable[[JsonObject], int] = lambda _: 0
 
 
-PROXMOX_MAX_SHUTDOWN_SECONDS: Final = 365 * 24 * 3600
-"""When Proxmox forces an HA resource off without `hardAfterSeconds`. The settings do not show if a guest is one."""
 _PROXMOX_HA_LATENCY: Final = 300
 """Seconds allowed for the HA manager to begin a shutdown, and to stop the guest after its timeout."""
 _MAX_PDU_OFF_DELAY: Final = 7200
@@ -129,9 +127,7 @@ DRIVERS: Final = {
         probe_rank=3,
         two_way=True,
         secret_keys=(("tokenId", "token"),),
-        stop_delay=lambda settings: (
-            (settings.get("hardAfterSeconds") or PROXMOX_MAX_SHUTDOWN_SECONDS) + _PROXMOX_HA_LATENCY
-        ),
+        stop_delay=lambda settings: (settings.get("hardAfterSeconds") or 0) + _PROXMOX_HA_LATENCY,
     ),
     "talos": DriverCapabilities(
         devices=device_identity.talos,

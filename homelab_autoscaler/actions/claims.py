@@ -176,7 +176,8 @@ def keep_off(actor: Actor, slot: Node, until: datetime | None, *, force: bool = 
 
     With `force`, the shutdown of the current boot ignores use and mounts, and deletes pods that cannot be evicted.
     """
-    off = Off(until, actor.recorded_name, forced_at=actor.clock.now().replace(microsecond=0) if force else None)
+    now = actor.clock.now().replace(microsecond=0)
+    off = Off(until, actor.recorded_name, set_at=now, forced_at=now if force else None)
     change = change_requests(actor, slot, lambda _, record: replace(record, on=None, off=off))
     undo = f"you run `homelab-autoscaler keep-off {slot.name} --undo`" if force else "you undo that"
     outcome = _report(actor, change, f"{slot.name} is kept off until {actor.format_time(until) if until else undo}")

@@ -13,10 +13,9 @@ from homelab_autoscaler.claim.sources import is_background
 from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.phase import has_lasting_cordon
 from homelab_autoscaler.phase.observation import Observation, observe
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown, needs_shutdown, stored_boot
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import FreezeCause
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.requests import find_keep_off, why_unreadable
@@ -144,8 +143,6 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     if problem := reported_host_problem(slot):
         yield Obstacle(ObstacleKind.HOST_UNAVAILABLE, problem)
     yield from _power_obstacles(inputs)
-    if TakeBack(slot, inputs.claims).awaits_delayed_stop(inputs.node, now, settings):  # A claim would fail at once.
-        yield Obstacle(ObstacleKind.POWER_ACTION_RUNNING, "its power device may still carry out the last shutdown")
 
 
 def _spec_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
@@ -199,7 +196,7 @@ def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
         yield Obstacle(ObstacleKind.POWER_ACTION_RUNNING, "one of its Jobs is still running")
     if any(has_pending_shutdown(claim, inputs) for claim in inputs.claims):
         yield Obstacle(ObstacleKind.SHUTDOWN_PENDING, "its last shutdown is not confirmed yet")
-    if find_orphaned_shutdown(inputs.slot, inputs.claims, inputs.jobs) is not None:
+    if has_orphaned_shutdown(Boot.read(inputs.slot), inputs.claims):
         message = "it may still be on from a claim that no longer exists"
         yield Obstacle(ObstacleKind.SHUTDOWN_PENDING, message)
 
@@ -215,6 +212,4 @@ def find_cordon_obstacle(slot: Node, group: Group | None, node: CoreNode | None)
 def has_pending_shutdown(claim: NodeClaim, inputs: AvailabilityInput) -> bool:
     """Return whether the claim may have powered the machine on, with no proof that it is off again."""
     heartbeat_lost = inputs.node is not None and inputs.node.status_unknown
-    return pending_shutdown.needs_shutdown(
-        claim, inputs.jobs, appears_off=heartbeat_lost, record=PendingShutdown.read(inputs.slot)
-    )
+    return needs_shutdown(claim, stored_boot(inputs.slot, inputs.claims), appears_off=heartbeat_lost)

@@ -273,10 +273,6 @@ class ClaimStatusWriter:
             return claim
         return self._write(claim, {"observedGeneration": current})
 
-    def inherit_pending_shutdown(self, claim: NodeClaim) -> NodeClaim:
-        """Record that the claim has received the pending shutdown of an earlier claim."""
-        return self._write(claim, {"inheritedPendingShutdown": True})
-
     def _write(
         self, claim: NodeClaim, fields: JsonObject, changes: Iterable[Condition] = (), *, spec_writes: int = 0
     ) -> NodeClaim:

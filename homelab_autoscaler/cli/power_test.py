@@ -39,6 +39,7 @@ from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.runtime import MergePatch, get_or_none
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.power_test import (
     MAX_POWER_CYCLE_TEST_DURATION,
     PowerTest,
@@ -48,7 +49,7 @@ from homelab_autoscaler.slot.power_test import (
 )
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.slot.requests import StoredRequests
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -265,8 +266,7 @@ class PowerCycleRunner:
                 )
             self._print_new_conditions(slot_state.slot)
             confirmed_off = current is None or not current.committed
-            record = ShutdownRecord.read(slot_state.slot)
-            if confirmed_off and self._slot.spec.probe and not (record.claim_uid == claim.uid and record.maybe_sent_at):
+            if confirmed_off and self._slot.spec.probe and not PowerOffCommand.read(slot_state.slot).may_take_effect:
                 problem = slot_state.observation.unusable_reason or "its claim ended early"
                 raise CommandError(f"{self._slot.name} got no power-off command, because {problem}. Test it again.")
             off_at = self._clock.now() if confirmed_off else None
@@ -300,8 +300,8 @@ class PowerCycleRunner:
         """Return why a shutdown Job of the claim failed, or "" if none did or the operator has not reported it yet."""
         if not any(job.failed and is_requested_by(job, claim.uid) for job in slot_state.jobs):
             return ""
-        record = ShutdownRecord.read(slot_state.slot)
-        return record.last_error if record.claim_uid == claim.uid else ""
+        record = ShutdownProgress.read(slot_state.slot)
+        return PowerOffCommand.read(slot_state.slot).error if record.claim_uid == claim.uid else ""
 
     def _measure_watts(self, watts_field: str) -> None:
         """Read the machine's power meter, if it has one, to recommend a value for the slot's `spec.watts.<field>`."""

@@ -72,7 +72,6 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     sources = source_table(schedule_states, demand, calls.is_connected if calls else lambda _: False)
     deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), sources)
     deps.operator.mounts, deps.operator.are_pods_syncing = demand.mounts, demand.workloads.is_syncing
-    deps.operator.is_needed_after_reboot = demand.is_needed_after_reboot
     node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
     agent_config = AgentConfigWriter(deps.client, node_writer, options.agent_namespace, options.namespace)
 

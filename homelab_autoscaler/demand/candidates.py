@@ -29,6 +29,7 @@ from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.shutdown_wait import ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
+from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusable_reason
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -36,8 +37,8 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -155,9 +156,9 @@ class Candidates:
         """Return why a pending or booting claim is not expected to become ready soon, or None."""
         if not (wakes_machine(claim) or claim.status.power_requested_at) and observed_power(node) is PowerState.OFF:
             return _unavailable("is waiting to be powered on manually")
-        if (record := ShutdownRecord.read(entry.slot)).is_old_boot(node) and record.ended_at is not None:
+        if is_outdated(entry.slot, node) and (sent_at := PowerOffCommand.read(entry.slot).at):
             seconds = self._settings.power_off_wait + self._settings.heartbeat_timeout
-            self.recheck(off_by := record.ended_at + timedelta(seconds=seconds))
+            self.recheck(off_by := sent_at + timedelta(seconds=seconds))
             return _unavailable("has not finished its shutdown") if self._now >= off_by else None
         if node is None or not unusable_reason(node, entry.group.spec.node_readiness_taints, ignore_own_cordon=True):
             return None

@@ -52,18 +52,17 @@ from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.phase.observation import observe
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.node_slots import node_slots
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
     from datetime import datetime
 
-    from homelab_api.core import CoreNode
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.demand.cluster import ClusterView
@@ -123,10 +122,7 @@ class Candidate:
 
     @property
     def due_at(self) -> datetime:
-        """When the idle timeout ends. There is none if the owner has powered the machine on during the claim."""
-        record, ready_at = PowerOnRecord.read(self.slot), self.claim.status.ready_at
-        if record and record.state is PowerOnState.BY_OWNER and record.since and ready_at and record.since > ready_at:
-            return self.idle_since
+        """When the idle timeout ends."""
         if self.slot.spec.probe and (lost_at := heartbeat_lost_at(self.claim)):
             # It may have fallen asleep by itself. The release ends the claim before the claim would fail.
             return min(lost_at + _ASLEEP_AFTER, self.idle_since + idle_timeout(self.group))
@@ -310,22 +306,13 @@ def _activity_wait(view: ClusterView, candidate: Candidate, now: datetime) -> Co
     """Return why the activity check delays a release that is due. The shutdown guards handle a silent machine."""
     if not candidate.is_due(now) or not observe(candidate.slot, view.node_of(candidate.slot)).is_running:
         return None
-    record = PowerOnRecord.read(candidate.slot)
-    is_owners = record is not None and record.state is PowerOnState.BY_OWNER  # A reclaim follows, not a power-off.
+    is_owners = Boot.read(candidate.slot).is_owners  # A reclaim follows, not a power-off.
     return None if is_owners else activity.find_wait(candidate.slot, now)
 
 
 def _unschedulable_pods(view: ClusterView, group: Group) -> Iterator[PodSummary]:
     pods = (pod for pod in view.unbound_pods if pod.state.unschedulable_since and not pod.deleting)
     return (pod for pod in pods if is_workload(pod) and not is_ignored(pod, group))
-
-
-def fits_pending_pod(view: ClusterView, node: CoreNode, group: Group) -> bool:
-    """Return whether a pending pod fits the node once Kubernetes has removed the taints of a reboot."""
-    taints = [taint for taint in node.spec.taints if not taint.key.startswith("node.kubernetes.io/")]
-    node = node.model_copy(update={"spec": node.spec.model_copy(update={"taints": taints})})
-    room = view.rooms_of([node], view.pods_on(node.name))[node.name]
-    return not all(why_unfit(view.needs_of(pod), room) for pod in _unschedulable_pods(view, group))
 
 
 def _split_blocking_pods(

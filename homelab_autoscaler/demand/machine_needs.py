@@ -13,9 +13,9 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.usage import BlockingPod, is_workload
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
+from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.machine_addresses import hosts_of
-from homelab_autoscaler.slot.pending_shutdown import find_orphaned_shutdown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -139,7 +139,7 @@ class MachineNeeds:
             return True
         slots = view.slots_for_node(node_name)
         is_claimed = any(claim.holds_machine for slot in slots for claim in view.claims_of(slot))
-        is_orphaned = any(find_orphaned_shutdown(slot, view.claims_of(slot), ()) for slot in slots)
+        is_orphaned = any(has_orphaned_shutdown(Boot.read(slot), view.claims_of(slot)) for slot in slots)
         return bool(slots) and not (is_claimed or is_orphaned or any(map(power_unknown_since, slots)))
 
     def of_slot(self, slot: Node) -> Sequence[MachineNeed]:

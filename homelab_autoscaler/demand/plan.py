@@ -46,7 +46,7 @@ from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.moved_pods import MovedPods
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 
 if TYPE_CHECKING:
@@ -90,7 +90,6 @@ class WakePlan:
     Attributes:
         wakes: The claims to create, the most urgent first.
         deferred: The claims to create once their machines, which are shutting down, are off.
-        powered_off: The slots of `deferred` that only wait for their last claim, because a device reports them off.
         cancels: The claims that no pod needs any more, and whose startup has not begun.
         waiting: The pods that wait for a machine that is already requested, each with its claim.
         unserved: The pods that no machine can take, each with the reason.
@@ -102,7 +101,6 @@ class WakePlan:
 
     wakes: list[Wake] = field(default_factory=list)
     deferred: list[Wake] = field(default_factory=list)
-    powered_off: list[Node] = field(default_factory=list)
     cancels: list[NodeClaim] = field(default_factory=list)
     waiting: list[tuple[PodSummary, NodeClaim]] = field(default_factory=list)
     unserved: list[tuple[PodSummary, str]] = field(default_factory=list)
@@ -299,7 +297,6 @@ class WakePlanner:
         wake = Wake(entry.slot, replace(request, replaces=take_back.released_uid), pods)
         if entry.shutdown and entry.shutdown.may_boot:
             is_off = entry.shutdown.is_down or take_back.is_possible or not any(claim.active for claim in claims)
-            plan.powered_off += [] if is_off else [entry.slot]
         (plan.wakes if is_off else plan.deferred).append(wake)
 
     def _adjust_size(self, group: Group, needs: MachineNeeds, plan: WakePlan) -> None:
@@ -445,7 +442,7 @@ def _can_cancel(claim: NodeClaim) -> bool:
 
 def _was_left_behind(pod: PodSummary, slot: Node, group: Group | None, now: datetime) -> bool:
     """Return whether the pod replaces one that the machine's last drain was forced to leave running."""
-    record = ShutdownRecord.read(slot)
+    record = ShutdownProgress.read(slot)
     reason = slot.status.last_claim.reason if slot.status.last_claim else None
     is_override = reason in {Reason.DELETED_BY_HAND, Reason.KILL_SWITCH, Reason.UPS_SHED}
     if group is not None and group.spec.drain.on_timeout is OnDrainTimeout.FORCE and not is_override:

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.take_back import TakeBack
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -48,9 +48,9 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
     take_back = TakeBack(slot, inputs.claims)
     if has_harmless_startup(slot) and not inputs.observation.is_running and take_back.may_replace_if_down:
         return ShutdownWait(now + _STEP_TIMEOUT, may_boot=True, is_down=True)
-    record, power_on = ShutdownRecord.read(slot), PowerOnRecord.read(slot)
+    record = ShutdownProgress.read(slot)
     attempts = max([record.attempts, *(claim.status.shutdown_attempts for claim in claims)])
-    if attempts > 1 or find_power_cut(inputs.group) or (power_on is not None and power_on.is_manual):
+    if attempts > 1 or find_power_cut(inputs.group) or Boot.read(slot).manual:
         return None
     if record.ended_at is None or any(claim.uid != record.claim_uid for claim in claims):
         starts = [record.drain_started_at, record.last_attempt_at]
@@ -62,6 +62,5 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
         return None
     else:
         until = record.ended_at + timedelta(seconds=settings.power_off_wait)
-        may_boot = record.is_status_at_power_off(inputs.node)
-        wait = ShutdownWait(until, take_back.is_possible if record.old_boot_may_run else may_boot)
+        wait = ShutdownWait(until, take_back.awaits_next_boot and take_back.is_possible)
     return wait if wait and now < wait.until else None

@@ -26,7 +26,7 @@ from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 
 if TYPE_CHECKING:
@@ -168,7 +168,7 @@ class Usage:
             return False
         started_at = self._drain_start(slot)
         timeouts = [claim.spec.drain_timeout for claim in self.view.claims_of(slot) if claim.active]
-        timeouts += [group.spec.drain.timeout, ShutdownRecord.read(slot).drain_timeout if started_at else None]
+        timeouts += [group.spec.drain.timeout, ShutdownProgress.read(slot).drain_timeout if started_at else None]
         deadline = (started_at or self.now) + min(entry for entry in timeouts if entry is not None)
         return group.spec.drain.on_timeout is OnDrainTimeout.WAIT or self.now < deadline
 
@@ -177,7 +177,7 @@ class Usage:
         return min(filter(None, map(self._drain_start, self.view.all(Node))), default=None)
 
     def _drain_start(self, slot: Node) -> datetime | None:
-        record = ShutdownRecord.read(slot)
+        record = ShutdownProgress.read(slot)
         claim_uids = [claim.uid for claim in self.view.claims_of(slot) if claim.holds_machine] or [""]
         return record.drain_started_at if record.claim_uid in claim_uids and not record.drain_paused else None
 

@@ -29,7 +29,7 @@ _SHOULD_RESPOND: Final = frozenset({DisplayStatus.NOT_READY, DisplayStatus.UNKNO
 _UP: Final = frozenset({DisplayStatus.KEPT_ON, DisplayStatus.READY, DisplayStatus.RECLAIMED})
 _SHORT_OFF_TIME: Final = timedelta(minutes=5)
 """Enough for one probe to wake a machine, and for a later probe to find it running."""
-_SUSPICIOUS_WAKES: Final = 3
+_SUSPICIOUS_WAKES: Final = 2
 
 
 def check_probes(state: DoctorState) -> Iterator[Finding]:

@@ -26,7 +26,6 @@ from homelab_autoscaler.power.activity import MEASURING_TEXT
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
-from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.power_test import find_active_test
 
 if TYPE_CHECKING:
@@ -129,7 +128,7 @@ def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, se
         skipped_counters=bool(request and request.check and request.check.uses_counters is False),
     )
     if record.answer is Activity.IN_USE:
-        return replace(record, recently_used=True, boot_id=snapshot.take_back.ready_boot_id[:MAX_TEXT_LENGTH])
+        return replace(record, recently_used=True, boot_id=snapshot.boot.id if snapshot.node else "")
     if record.answer is not Activity.IDLE or record.is_partial:
         return record
     # Two answers in quick succession could both fall into one short logout.

@@ -3,7 +3,6 @@
 Treating a corrupted annotation as empty would be unsafe:
 
 - The shutdown sequence number, which is part of each shutdown Job's name, would restart and reuse names.
-- The shutdown record, which limits how often a power-off is tried, would lose earlier attempts.
 - The return grace period, which keeps a machine on after a reclaim ends, would be over. The machine would be powered
   off in front of its owner.
 
@@ -15,7 +14,7 @@ message that shows the old value.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -23,10 +22,10 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
-from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.job_identity import identify_job, job_type
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.slot.lock import LockKind, read_lock
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -61,7 +60,7 @@ def find_repairs(snapshot: SlotSnapshot, settings: Settings) -> list[AnnotationR
     """Return the repairs that the slot's annotations need."""
     repairs = (
         _repair_sequence(snapshot),
-        _repair_shutdown_record(snapshot, settings),
+        _repair_progress(snapshot),
         _repair_return_grace(snapshot, settings),
     )
     return [repair for repair in repairs if repair is not None]
@@ -76,7 +75,7 @@ def shutdown_sequence(slot: Node) -> int:
 def _repair_sequence(snapshot: SlotSnapshot) -> AnnotationRepair | None:
     """Repair a sequence number that is invalid, or lower than one in the name of an earlier shutdown Job."""
     raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQUENCE)
-    job_names = [snapshot.shutdown_record.job_name, *(claim.status.shutdown_job_name for claim in snapshot.claims)]
+    job_names = [snapshot.shutdown_progress.job_name, *(claim.status.shutdown_job_name for claim in snapshot.claims)]
     job_names += [job.name for job in _shutdown_jobs(snapshot)]
     highest_used = _highest_sequence(snapshot.slot, job_names)
     parsed = annotation_values.read_count(raw)
@@ -112,72 +111,17 @@ def _describe_value(raw: str | None) -> str:
     return f'has the invalid value "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}"'
 
 
-def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> AnnotationRepair | None:
-    """Repair a shutdown record that is unparsable or was removed.
-
-    The operator writes the record together with the first sequence number and never removes it. If a slot has a
-    sequence number but no record, something else has removed the record.
-    """
-    raw = snapshot.slot.metadata.annotations.get(ShutdownRecord.annotation)
-    jobs = sorted(_shutdown_jobs(snapshot), key=lambda job: (job.metadata.creation_timestamp or snapshot.now, job.name))
-    highest_used = _highest_sequence(snapshot.slot, (job.name for job in jobs))
-    if raw is None and shutdown_sequence(snapshot.slot) == 0 and highest_used == 0:
-        return None  # The slot has never been shut down.
-    if raw is not None and ShutdownRecord.parse(raw) is not None:
+def _repair_progress(snapshot: SlotSnapshot) -> AnnotationRepair | None:
+    """Replace a lost progress record. If the slot is locked for a shutdown, its Job is assumed to have existed."""
+    slot, sequence, lock = snapshot.slot, shutdown_sequence(snapshot.slot), read_lock(snapshot.slot)
+    raw, record = slot.metadata.annotations.get(ShutdownProgress.annotation), ShutdownProgress()
+    if (raw is None and not sequence) or ShutdownProgress.parse(raw or "") is not None:
         return None
-    problem = _describe_value(raw)
-    message = (
-        f"annotation {ShutdownRecord.annotation} {problem}, so it was rebuilt from the {len(jobs)} existing "
-        "shutdown Jobs"
-    )
-    return AnnotationRepair(ShutdownRecord.annotation, _record_from_jobs(jobs, snapshot, settings).serialize(), message)
-
-
-def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Settings) -> ShutdownRecord:
-    """Rebuild the shutdown record from the Jobs that still exist, oldest first.
-
-    Each Job counts as one shutdown. The record is in progress only if the latest Job is unfinished. Otherwise the
-    operator would process a finished Job again, which could clear a pending shutdown that is newer than that Job.
-
-    If the Job with the latest sequence number is missing, its end time is unknown. The Job is assumed to have ended
-    now, so that the machine gets the full settle time.
-    """
-    window_start = snapshot.now - timedelta(seconds=settings.flapping_window)
-    creation_times = [job.metadata.creation_timestamp or snapshot.now for job in jobs]
-    # Attempts for a claim are counted on that claim, so the record counts only the others.
-    claimless_jobs = [job for job in jobs if _requesting_claim_uid(job, snapshot.slot) == ""]
-    record = ShutdownRecord(
-        recent_shutdown_times=tuple(at for at in creation_times if window_start < at <= snapshot.now),
-        attempts=len(claimless_jobs),
-    )
-    if claimless_jobs:
-        last_at = claimless_jobs[-1].metadata.creation_timestamp or snapshot.now
-        record = replace(record, last_attempt_at=last_at, last_attempt_job_name=claimless_jobs[-1].name)
-    if jobs:
-        latest = jobs[-1]
-        claim_uid = _requesting_claim_uid(latest, snapshot.slot)
-        record = replace(
-            record,
-            job_name=latest.name,
-            claim_uid=claim_uid,
-            in_progress=not latest.finished,
-            ended_at=_finished_at(latest),
-        )
-    highest_existing = _highest_sequence(snapshot.slot, (job.name for job in jobs))
-    latest_job_is_missing = shutdown_sequence(snapshot.slot) > highest_existing
-    if latest_job_is_missing and not record.in_progress:
-        record = replace(record, ended_at=_truncate_to_second(snapshot.now))
-    return record
-
-
-def _finished_at(job: Job) -> datetime | None:
-    return job_ended_at(job) if job.finished else None
-
-
-def _requesting_claim_uid(job: Job, slot: Node) -> str:
-    """Return the UID of the claim that requested the Job, or "" for the shutdown of an unclaimed machine."""
-    job_id = identify_job(job)
-    return job_id.requester_uid if job_id is not None and job_id.requester_uid != slot.uid else ""
+    if lock is not None and lock.kind == LockKind.SCALE_DOWN:
+        name, uid = shutdown_job_name(slot, sequence), snapshot.owning_claim.uid if snapshot.owning_claim else ""
+        record = ShutdownProgress(job_name=name, claim_uid=uid, in_progress=True, last_attempt_job_name=name)
+    message = f"annotation {ShutdownProgress.annotation} {_describe_value(raw)}, so it was reset"
+    return AnnotationRepair(ShutdownProgress.annotation, record.serialize(), message)
 
 
 def _shutdown_jobs(snapshot: SlotSnapshot) -> list[Job]:

@@ -283,12 +283,14 @@ class SlotLocks:
         return patch_metadata(self._client, slot, {"annotations": dict(annotations)})
 
     def _annotate_if_owner(self, slot: Node, owner: str, annotations: Mapping[str, str | None]) -> Node:
-        """Write annotations if `owner` holds the lock, regardless of other changes to the slot.
+        """Write annotations if `owner` holds the lock, and no record that they replace has changed.
 
         Return the updated slot, or the given object if nothing was written.
         """
         operations = [{"op": "test", "path": _json_pointer(names.ANNOTATION_LOCK_OWNER), "value": owner}]
         for key, value in annotations.items():
+            if key not in _LOCK_ANNOTATIONS and key in slot.metadata.annotations:
+                operations.append({"op": "test", "path": _json_pointer(key), "value": slot.metadata.annotations[key]})
             operations.append({"op": "add", "path": _json_pointer(key), "value": value or ""})
             if value is None:
                 # A JSON Patch `remove` fails on a missing key, and a user may have removed it. So add it first.

@@ -1,7 +1,7 @@
 """The rules for a machine without a running kubelet that has an owner or was last seen in use.
 
 The owner may be working in another operating system, so such a machine gets no shutdown. Its claim ends, and the slot
-has the conditions PowerUnknown and NeedsHuman until the node is Ready again. See docs/design/powered-on.md.
+has the conditions PowerUnknown and NeedsHuman until the node is Ready again. See docs/design/boots.md.
 The same applies to a standalone machine whose probe fails, and to a host, whose guests may still be running.
 """
 
@@ -47,11 +47,12 @@ def is_overdue(snapshot: SlotSnapshot, settings: Settings) -> bool:
     )
     if not is_protected or not snapshot.heartbeat_lost:
         return False
-    claim, orphaned, group = snapshot.owning_claim, snapshot.orphaned_shutdown, snapshot.group
+    claim, group = snapshot.owning_claim, snapshot.group
     if claim is not None and claim.status.ready_at is not None:
         return True
+    if snapshot.has_orphaned_shutdown:
+        return snapshot.now >= (snapshot.boot.startup_until or snapshot.now)
     powered_on_times = [entry.status.power_requested_at for entry in snapshot.claims]
-    powered_on_times.append(orphaned.pending_since if orphaned else None)
     seconds = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
     seconds += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
     return not any(at and at <= snapshot.now < at + timedelta(seconds=seconds) for at in powered_on_times)
@@ -59,7 +60,7 @@ def is_overdue(snapshot: SlotSnapshot, settings: Settings) -> bool:
 
 def should_drop_shutdown(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether the kubelet is overdue, and the slot controller has ended any shutdown that had begun."""
-    is_shutting_down = snapshot.shutdown_record.in_progress or snapshot.settle_until() is not None
+    is_shutting_down = snapshot.shutdown_progress.in_progress or snapshot.settle_until() is not None
     return not is_shutting_down and is_overdue(snapshot, settings)
 
 
@@ -83,13 +84,11 @@ def must_keep_relay_on(snapshot: SlotSnapshot) -> bool:
 
 def _is_down_without_shutdown(snapshot: SlotSnapshot) -> bool:
     """Return whether a standalone machine or a host is down, and not only because the operator has shut it down."""
-    slot, sent_at, since = snapshot.slot, snapshot.shutdown_record.maybe_sent_at, snapshot.observation.since
+    slot, sent_at = snapshot.slot, snapshot.command.at
     if slot.spec.probe is None and not snapshot.is_host:
         return False
     if sent_at is None or _uses_relay(slot, PowerAction.OFF):
         return True
-    if (since or sent_at) > sent_at + timedelta(seconds=snapshot.power_off_wait):
-        return True  # It has responded since then.
     last = slot.status.last_claim
     if last is None or last.reason is Reason.STARTUP_JOB_FAILED:
         return False  # For example, the plug was unreachable. The retry needs the same power cycle.

@@ -27,11 +27,11 @@ def find_next_request(inputs: RequestInput) -> MachineRequest | None:
     snapshot = inputs.snapshot
     # A request that does not wake leaves a machine alone that is down, or that its owner has powered on.
     # A slot's first boot can be adopted, even if its owner has powered it on.
-    keeps_on = snapshot.is_running and (snapshot.never_used or not snapshot.is_recorded_as_owners)
+    keeps_on = snapshot.is_running and (snapshot.never_used or not snapshot.boot.is_owners)
     request = next((request for request in inputs.counted if request.wakes or keeps_on), None)
-    if request is None or snapshot.identity.wrong_machine_message or _needs_power_cycle(snapshot):
-        return None
-    return None if snapshot.take_back.awaits_delayed_stop(snapshot.node, snapshot.now, inputs.settings) else request
+    return (
+        None if request is None or snapshot.identity.wrong_machine_message or _needs_power_cycle(snapshot) else request
+    )
 
 
 def claim_due_at(inputs: RequestInput) -> datetime | None:  # noqa: PLR0911 - one return for each case
@@ -91,7 +91,7 @@ def _needs_power_cycle(snapshot: SlotSnapshot) -> bool:
     has_failed = claim and (claim.status.reason in STARTUP_FAILURES or was_superseded_during_boot(claim))
     if claim is None or not has_failed or claim.status.started_at is None:
         return False
-    if slot.spec.probe is not None or snapshot.is_usable:
+    if slot.spec.probe is not None or snapshot.is_usable or snapshot.boot.is_unseen:
         return False  # A failed probe never causes a power-off.
     if snapshot.is_running:
         return not (up_since and claim.status.finished_at and up_since > claim.status.finished_at)

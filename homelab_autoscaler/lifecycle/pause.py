@@ -29,7 +29,6 @@ from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_dur
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.paused_timers import NodeWait, PausedTimers
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.requests import why_unreadable
 
 if TYPE_CHECKING:
@@ -198,11 +197,6 @@ def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         return True
     has_unfinished_boot = any(other.committed and was_superseded_during_boot(other) for other in snapshot.claims)
     took_over_booted_machine = not (claim.is_applied or has_unfinished_boot)
-    if took_over_booted_machine or (snapshot.power_on_record is not None and snapshot.power_on_record.is_manual):
-        return False
-    if claim.status.inherited_pending_shutdown:
-        return True
-    record = PendingShutdown.read(snapshot.slot)
-    if record is not None and record.is_pending and (record.claim_uid != claim.uid or record.carried_over):
-        return True
-    return any(snapshot.claim_needs_shutdown(other) for other in snapshot.claims if other.uid != claim.uid)
+    boot = snapshot.boot
+    is_pending = boot.carried_over or boot.claim_uid not in {"", claim.uid}
+    return is_pending and not took_over_booted_machine and not boot.manual

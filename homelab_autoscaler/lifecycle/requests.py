@@ -107,9 +107,6 @@ class SourceState:
     uncached = False
     """Whether a step that cannot be undone follows, such as an eviction. Then do not rely on a cache."""
 
-    is_needed_after_reboot: Callable[[RequestInput], bool] = staticmethod(lambda _: False)
-    """Returns whether a pod runs on a node that has just booted, or is pending and fits it."""
-
     schedules = ScheduleLookup()
     sources: Sequence[SourceRow] = (SourceRow(_reported_requests),)
 

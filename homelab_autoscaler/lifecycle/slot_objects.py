@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, PowerState, Reason, UpsState
 from homelab_autoscaler.claim.stored_requests import current_requests
-from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
@@ -18,12 +17,12 @@ from homelab_autoscaler.phase import find_owning_claim, superseded_claims
 from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe, observe_probe
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.depends_on import HostRecord
 from homelab_autoscaler.slot.freeze import GROUP_MISSING, ActiveFreeze, FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.future_times import TOLERANCE, is_far_ahead
 from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import find_active_test
 from homelab_autoscaler.slot.reclaim_request import (
     LastReclaim,
@@ -33,6 +32,7 @@ from homelab_autoscaler.slot.reclaim_request import (
     return_grace_end,
 )
 from homelab_autoscaler.slot.requests import Off, StoredRequests, find_keep_off
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -139,10 +139,10 @@ class SlotObjects:
     @cached_property
     def clock_freeze(self) -> ActiveFreeze | None:
         """The freeze that applies while the machine's last event is in the future, for example after a clock reset."""
-        slot, last, record = self.slot, self.slot.status.last_claim, self.power_on_record
+        slot, last = self.slot, self.slot.status.last_claim
         times = [obj.metadata.creation_timestamp for obj in (*self.claims, *self.jobs)]
         times += [entry.last_transition_time for claim in self.claims for entry in claim.status.conditions]
-        times += [last.finished_at if last else None, record.since if record else None]
+        times += [last.finished_at if last else None, Boot.read(slot).since]
         latest = max(filter(None, times), default=self.now)
         if not is_far_ahead(latest, self.now):
             return None
@@ -180,12 +180,6 @@ class SlotObjects:
         schedule = effective_schedule(self.schedules)
         return schedule is not None and schedule.spec.kill_switch
 
-    @property
-    def is_kept_from_pods(self) -> bool:
-        """Whether no pod can stop the machine's shutdown, because of a user's instruction or a power cut."""
-        is_ordered_off = self.keep_off or self.is_tested_off or self.has_kill_switch_on or self.is_shed
-        return bool(is_ordered_off) or self.take_back.is_deleted_by_user
-
     @cached_property
     def power_cut(self) -> PowerCut | None:
         """The power cut that forbids powering the machine on, or None."""
@@ -197,22 +191,9 @@ class SlotObjects:
         return self.power_cut is not None and self.power_cut.forbids_claims
 
     @cached_property
-    def take_back(self) -> TakeBack:
-        """The state of the machine's shutdown."""
-        boot_id = self.node.status.node_info.boot_id if self.node and self.power is PowerState.ON else ""
-        return TakeBack(self.slot, self.claims, boot_id)
-
-    @cached_property
     def unclaimed_since_resume(self) -> datetime | None:
         """When the pool resumed after a power cut, if the machine has been running without a claim since then."""
         return unclaimed_since_resume(self.slot, self.group, self.claims) if self.is_running else None
-
-    def must_postpone_release(self, claim: NodeClaim) -> bool:
-        """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""
-        # An owner's machine without a kubelet gets no shutdown. A postponed release could hit its next power-on.
-        leads_to_shutdown = claim.committed and not (self.has_owner and claim.status.ready_at and self.heartbeat_lost)
-        is_frozen = self.freeze is not None and leads_to_shutdown
-        return claim.wants_machine and (is_frozen or bool(claim.spec.unsupported_reason))
 
     # The machine and its Node
 
@@ -281,6 +262,19 @@ class SlotObjects:
         """
         return self.node is not None and not self.heartbeat_lost
 
+    # The latest shutdown
+
+    @cached_property
+    def shutdown_progress(self) -> ShutdownProgress:
+        """The progress of the latest shutdown."""
+        return ShutdownProgress.read(self.slot)
+
+    @property
+    def has_begun_shutdown_job(self) -> bool:
+        """Whether a shutdown Job was unsuspended, and its result is not recorded yet."""
+        progress = self.shutdown_progress
+        return progress.in_progress and any(job.name == progress.job_name and not job.suspended for job in self.jobs)
+
     # Use by people and programs
 
     @cached_property
@@ -338,27 +332,6 @@ class SlotObjects:
         A request therefore takes effect as soon as it is written, before any controller has processed it.
         """
         return self.reclaim is not None or self.reclaim_request is not None
-
-    @cached_property
-    def power_on_record(self) -> PowerOnRecord | None:
-        """The stored record of who powered the machine on. `power_on.current_record` adds the latest evidence."""
-        return PowerOnRecord.read(self.slot)
-
-    @property
-    def is_recorded_as_owners(self) -> bool:
-        """Whether the slot records that the machine is on for its owner."""
-        return self.power_on_record is not None and self.power_on_record.state is PowerOnState.BY_OWNER
-
-    @property
-    def has_owner(self) -> bool:
-        """Whether the machine is reclaimable, or was when it was powered on or lost its kubelet."""
-        had_owner = self.power_on_record is not None and self.power_on_record.had_owner
-        return self.is_reclaimable or self.is_recorded_as_owners or (had_owner and self.power is PowerState.OFF)
-
-    @property
-    def must_respond_for_shutdown(self) -> bool:
-        """Whether the machine gets no power-off while it is down, because it may then be in use."""
-        return self.has_owner or self.is_host or self.slot.spec.probe is not None
 
     def was_ejected(self, reclaim: NodeReclaim) -> bool:
         """Return whether the slot records that the Node was emptied for this reclaim."""

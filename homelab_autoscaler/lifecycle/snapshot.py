@@ -6,7 +6,6 @@ directly from the API server.
 Terms that are used below (docs/reference/glossary.md has more):
 
 - A pending shutdown means that the operator may have powered the machine on and has no evidence that it is off again.
-- The shutdown record is a slot annotation with the current shutdown's progress and recent history.
 - In a reclaim, the person who owns a machine takes it out of the cluster. A return ends the reclaim.
 - A claim "wants the machine" while it is active and not being deleted.
 """
@@ -19,19 +18,20 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, WakeOnDemand
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.claim.take_back import TakeBack
+from homelab_autoscaler.lifecycle.boot import Records, current_records
 from homelab_autoscaler.lifecycle.slot_objects import SlotObjects
-from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims, matching_rule
+from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
 from homelab_autoscaler.phase.observation import Heartbeat
+from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.slot.depends_on import paths_to_hosts
-from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind, read_lock
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand
 from homelab_autoscaler.slot.power_test import is_under_test
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -51,6 +51,62 @@ class SlotSnapshot(SlotObjects):
     def found_requests(self) -> dict[object, list[Any]]:
         """The cache of `RequestInput.requests`."""
         return {}
+
+    # The boot and its power-off command
+
+    @cached_property
+    def records(self) -> Records:
+        """The slot's records, including what the observation shows and the slot does not store yet."""
+        return current_records(self)
+
+    @property
+    def boot(self) -> Boot:
+        """The machine's latest boot."""
+        return self.records.boot
+
+    @property
+    def command(self) -> PowerOffCommand:
+        """The last power-off command for that boot."""
+        return self.records.command
+
+    @cached_property
+    def take_back(self) -> TakeBack:
+        """The state of the machine's shutdown."""
+        return TakeBack(self.slot, self.claims, self.command)
+
+    @property
+    def is_kept_from_pods(self) -> bool:
+        """Whether no pod can stop the machine's shutdown, because of a user's instruction or a power cut."""
+        is_ordered_off = self.keep_off or self.is_tested_off or self.has_kill_switch_on or self.is_shed
+        return bool(is_ordered_off) or self.take_back.is_deleted_by_user
+
+    @property
+    def has_owner(self) -> bool:
+        """Whether the machine is reclaimable, or was when it was powered on or lost its kubelet."""
+        return self.is_reclaimable or self.boot.is_owners or (self.boot.has_owner and self.power is PowerState.OFF)
+
+    @property
+    def must_respond_for_shutdown(self) -> bool:
+        """Whether the machine gets no power-off while it is down, because it may then be in use."""
+        return self.has_owner or self.is_host or self.slot.spec.probe is not None
+
+    def must_postpone_release(self, claim: NodeClaim) -> bool:
+        """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""
+        # An owner's machine without a kubelet gets no shutdown. A postponed release could hit its next power-on.
+        leads_to_shutdown = claim.committed and not (self.has_owner and claim.status.ready_at and self.heartbeat_lost)
+        is_frozen = self.freeze is not None and leads_to_shutdown
+        return claim.wants_machine and (is_frozen or bool(claim.spec.unsupported_reason))
+
+    @property
+    def kept_on_until(self) -> datetime | None:
+        """Until when a machine without an owner stays on after a boot without a claim, or None."""
+        boot, group, spec = self.boot, self.group, self.slot.spec
+        if not boot.manual or boot.has_owner or boot.since is None or group is None:
+            return None
+        duration = (group.spec.manual_power_on and group.spec.manual_power_on.keep_for) or timedelta()
+        if spec.activity_check or spec.probe:  # A person needs time to begin to use the machine.
+            duration = max(duration, (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout)
+        return boot.since + duration if self.now < boot.since + duration else None
 
     # Hosts and dependents
 
@@ -94,13 +150,7 @@ class SlotSnapshot(SlotObjects):
     def never_used(self) -> bool:
         """Whether the slot has no record of ever being claimed."""
         status = self.slot.status
-        used = (
-            status.last_claim is not None
-            or status.activations_total
-            or self.claims
-            or self.orphaned_shutdown is not None
-        )
-        return not used
+        return not (status.last_claim or status.activations_total or self.claims or self.has_orphaned_shutdown)
 
     @cached_property
     def is_kubelet_stopped(self) -> bool:
@@ -124,14 +174,18 @@ class SlotSnapshot(SlotObjects):
     @cached_property
     def has_pending_shutdown(self) -> bool:
         """Whether the owning claim or the slot still requires a shutdown of the machine."""
-        if self.orphaned_shutdown is not None:
-            return True
-        return self.owning_claim is not None and self.claim_needs_shutdown(self.owning_claim)
+        claim = self.owning_claim
+        return self.has_orphaned_shutdown or (claim is not None and self.claim_needs_shutdown(claim))
 
-    @cached_property
-    def orphaned_shutdown(self) -> PendingShutdown | None:
-        """The pending shutdown that only the slot records, because its claim is gone or lost its finalizer."""
-        return find_orphaned_shutdown(self.slot, self.claims, self.jobs)
+    @property
+    def has_orphaned_shutdown(self) -> bool:
+        """Whether only the slot records a pending shutdown, because its claim is gone or has lost its finalizer."""
+        return has_orphaned_shutdown(self.boot, self.claims)
+
+    @property
+    def has_outlived_claim(self) -> bool:
+        """Whether the machine stays on for a boot that followed the released claim's shutdown."""
+        return not self.has_pending_shutdown and (self.boot.is_owners or self.kept_on_until is not None)
 
     def claim_needs_shutdown(self, claim: NodeClaim) -> bool:
         """Return whether the claim has a pending shutdown.
@@ -141,35 +195,23 @@ class SlotSnapshot(SlotObjects):
         first, which is harmless for a machine that is already off. A machine that was in use gets none.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        skips_attempt = not claim.deleting or (self.is_unreachable_after_use and not self.shutdown_record.in_progress)
+        skips_attempt = not claim.deleting or (self.is_unreachable_after_use and not self.shutdown_progress.in_progress)
         stopped_counts_as_off = heartbeat_stopped and (skips_attempt or self._shutdown_was_attempted(claim))
-        return needs_shutdown(
-            claim, self.jobs, appears_off=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
-        )
+        return needs_shutdown(claim, self.boot, appears_off=stopped_counts_as_off)
 
     def _shutdown_was_attempted(self, claim: NodeClaim) -> bool:
-        """Return whether a shutdown attempt for the claim has finished, successfully or not.
-
-        If an attempt is recorded but the snapshot has no Job for it, the Job may just not be visible yet. The attempt
-        then counts as finished only after the settle time.
-        """
-        record = self.shutdown_record
-        is_for_this_or_no_claim = record.claim_uid in {claim.uid, ""}
-        if record.sent_no_command and not record.unreachable and is_for_this_or_no_claim:
-            return False  # The latest Job did not even try to reach the machine.
-        if any(is_requested_by(job, claim.uid) for job in self._shutdown_jobs):
-            return not self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
-        last_attempt_at = claim.status.last_shutdown_attempt_at
-        return last_attempt_at is not None and self.now >= last_attempt_at + timedelta(seconds=self.power_off_wait)
+        """Return whether a shutdown Job for the claim has tried to reach the machine, and has ended."""
+        has_ended = self.shutdown_progress.claim_uid == claim.uid and self.shutdown_progress.ended_at is not None
+        return has_ended and (self.command.refused_at is None or self.command.failure is Failure.UNREACHABLE)
 
     def never_booted_and_unreachable(self, claim: NodeClaim) -> bool:
         """Return whether the claim's machine never booted and its shutdown Job could not reach it.
 
         Another shutdown attempt would fail in the same way.
         """
-        record = self.shutdown_record
-        was_unreachable = record.claim_uid == claim.uid and not record.in_progress and record.unreachable
-        if not was_unreachable or claim.status.ready_at is not None:
+        record = self.shutdown_progress
+        has_ended = record.claim_uid == claim.uid and record.ended_at is not None
+        if not has_ended or self.command.failure is not Failure.UNREACHABLE or claim.status.ready_at is not None:
             return False
         if self.power is PowerState.ON or self.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
             return False
@@ -183,36 +225,19 @@ class SlotSnapshot(SlotObjects):
 
     # Past shutdowns
 
-    @cached_property
-    def shutdown_record(self) -> ShutdownRecord:
-        """The slot's shutdown record."""
-        return ShutdownRecord.read(self.slot)
-
     def shutdown_ended_at(self) -> datetime | None:
-        """Return when the latest shutdown Job ended or was found missing, or None. The Job may be gone."""
-        return _latest(
-            *(job_ended_at(job) for job in self._shutdown_jobs if job.finished),
-            self._unless_in_future(self.shutdown_record.ended_at),
-            self._unless_in_future(self._shutdown_succeeded_at),
-        )
+        """Return when the latest shutdown Job for this boot ended or was found missing, or None."""
+        job = self.unrecorded_shutdown_job
+        at = job_ended_at(job) if job and job.finished else self.command.ended_at
+        return at and min(at, self.now)
 
     @property
     def shutdown_succeeded_since_boot(self) -> bool:
-        """Whether a shutdown Job succeeded after the Node was created and after the last power-on.
+        """Whether a shutdown Job has succeeded, and neither a boot nor a claim's startup has followed.
 
-        This is independent of "confirmed off" (`Input.off_confirmed`), which is based on the kubelet's heartbeat. The
-        last power-on matters because a machine that sleeps keeps the same Node across boots.
+        This is independent of "confirmed off" (`Input.off_confirmed`), which is based on the kubelet's heartbeat.
         """
-        powered_off_at = _latest(
-            *(job_ended_at(job) for job in self._shutdown_jobs if job.succeeded),
-            self._unless_in_future(self._shutdown_succeeded_at),
-        )
-        if powered_off_at is None:
-            return False
-        node_created_at = self.node.metadata.creation_timestamp if self.node else None
-        node_created_at = None if is_far_ahead(node_created_at, self.now) else node_created_at
-        powered_on_at = _latest(node_created_at, *(claim.status.power_requested_at for claim in self.claims))
-        return powered_on_at is None or powered_off_at >= powered_on_at
+        return self.command.succeeded and not self.boot.claim_uid
 
     def settle_until(self) -> datetime | None:
         """Return the end of the settle time after a shutdown Job, or None if there is nothing to wait for.
@@ -220,15 +245,11 @@ class SlotSnapshot(SlotObjects):
         The wait applies while the kubelet appears to be running, or a shutdown is pending and no claim wants the
         machine. Without the wait, the decision table would repeat a successful shutdown until the heartbeat is known to
         have stopped. A new claim waits too, because a machine that is about to power off would ignore a power-on
-        command. A manual power-on ends the wait.
+        command. A new boot ends the wait.
         """
-        ended, record = self.shutdown_ended_at(), self.power_on_record
-        if ended is None or (record is not None and record.is_manual_since(ended)):
-            return None
-        if self.is_running and (self.take_back.refused_at == ended or self._is_retrying_refused_job):
+        ended = self.shutdown_ended_at()
+        if self.is_running and self.command.refused_at == ended:
             return None  # The guard `retry_backoff` delays the next Job, without delaying a take-back.
-        if record is not None and record.node_lease_renewed_at:
-            ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.
         claim = self.owning_claim
         is_requested = claim is not None and claim.wants_machine
         shutdown_pending = not is_requested and self.has_pending_shutdown
@@ -239,40 +260,14 @@ class SlotSnapshot(SlotObjects):
         return until if self.now < until else None
 
     @property
-    def _is_retrying_refused_job(self) -> bool:
-        record = self.shutdown_record
-        has_ended = any(job.finished and job.name == record.job_name for job in self.jobs)
-        return record.in_progress and record.sent_no_command and not has_ended
-
-    @property
     def may_be_stopping(self) -> bool:
         """Whether a standalone machine was shut down just now. Its probe can fail long before it is off."""
         ended = self.shutdown_ended_at() if self.slot.spec.probe else None
         return ended is not None and self.now < ended + timedelta(seconds=self.power_off_wait)
 
-    def next_shutdown_at(self) -> datetime | None:
-        """Return when a shutdown can start that waits only for the settle time of an earlier boot, or None."""
-        until, ended = self.settle_until(), self.shutdown_ended_at()
-        if until is None or ended is None or self.shutdown_record.in_progress or self.unfinished_jobs():
-            return None
-        ready_at = self.observation.since if self.power is PowerState.ON else None
-        booted_at = _latest(self._unless_in_future(ready_at), *(c.status.power_requested_at for c in self.claims))
-        is_due = matching_rule(self.decision_input()).operation is Operation.SHUTDOWN_NODE
-        return until if is_due and booted_at is not None and booted_at > ended else None
-
-    @property
-    def _shutdown_succeeded_at(self) -> datetime | None:
-        """When a successful Job cleared the pending shutdown, according to the slot's annotation."""
-        record = PendingShutdown.read(self.slot)
-        return record.completed_at if record else None
-
     @property
     def _shutdown_jobs(self) -> list[Job]:
         return [job for job in self.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN]
-
-    def _unless_in_future(self, at: datetime | None) -> datetime | None:
-        """Ignore a future time in an annotation, which comes from a wrong clock or a manual edit."""
-        return at if at is not None and at <= self.now else None
 
     # Operations whose end is not recorded yet
     #
@@ -288,7 +283,7 @@ class SlotSnapshot(SlotObjects):
 
         The Job may have been unsuspended before it was deleted, so it may have sent its power command.
         """
-        record = self.shutdown_record
+        record = self.shutdown_progress
         if not record.in_progress or not record.job_name or any(job.name == record.job_name for job in self.jobs):
             return ""
         # The record names the Job before it is created, but it is counted as an attempt only afterwards. The count
@@ -296,13 +291,13 @@ class SlotSnapshot(SlotObjects):
         counted_on_slot = record.last_attempt_job_name == record.job_name
         counted_on_claim = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
         claim_is_gone = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
-        may_have_existed = claim_is_gone and not self.is_recorded_as_owners  # No Job follows a drain for an owner.
+        may_have_existed = claim_is_gone and not self.boot.is_owners  # No Job follows a drain for an owner.
         return record.job_name if counted_on_slot or counted_on_claim or may_have_existed else ""
 
     @cached_property
     def unrecorded_shutdown_job(self) -> Job | None:
         """The unsuspended shutdown Job whose end the slot has not recorded yet, or None."""
-        record = self.shutdown_record
+        record = self.shutdown_progress
         jobs = [job for job in self._shutdown_jobs if not job.suspended]
         job = next((entry for entry in jobs if entry.name == record.job_name), None)
         if job is None:
@@ -335,7 +330,7 @@ class SlotSnapshot(SlotObjects):
     def unrecorded_operation(self, ignore_job_uid: str = "") -> Operation | None:
         """Return the operation whose end is not recorded yet, or None. `ignore_job_uid` is as in `decision_input`."""
         job_names = [job.name for job in self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN) if job.uid != ignore_job_uid]
-        is_recorded_job_unfinished = self.shutdown_record.in_progress and self.shutdown_record.job_name in job_names
+        is_recorded_job_unfinished = self.shutdown_progress.in_progress and self.shutdown_progress.job_name in job_names
         shutdown_job = self.unrecorded_shutdown_job
         has_unrecorded_job = shutdown_job is not None and shutdown_job.uid != ignore_job_uid
         if is_recorded_job_unfinished or self.missing_shutdown_job or has_unrecorded_job:
@@ -375,7 +370,7 @@ class SlotSnapshot(SlotObjects):
         # Without an owning claim, Ready=False alone must not trigger a shutdown, so only the Lease counts. The machine
         # may be booting, or may have lost power after it reported Ready=False.
         # An owner's machine gets no shutdown, and must be cordoned before it becomes Ready.
-        trusts_not_ready = claim is not None or self.is_recorded_as_owners
+        trusts_not_ready = claim is not None or self.boot.is_owners
         kubelet_alive = self.heartbeat is Heartbeat.ALIVE or (trusts_not_ready and self.is_running)
         return Input(
             reclaimed=self.is_reclaimed,
@@ -390,11 +385,6 @@ class SlotSnapshot(SlotObjects):
             has_duplicate_claims=has_duplicate_claims(self.claims),
             other_job_unfinished=any(job_type(job) != names.JOB_TYPE_SHUTDOWN for job in unfinished),
         )
-
-
-def _latest(*times: datetime | None) -> datetime | None:
-    """Return the latest of the times that are not None, or None if there is none."""
-    return max((at for at in times if at is not None), default=None)
 
 
 def job_ended_at(job: Job) -> datetime | None:

@@ -164,7 +164,7 @@ class CachedSnapshotReader:
             return None
         claims = claims_of(slot, self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
         claim = claim_if_responsible(find_owning_claim(claims))
-        node = node_for_claim(self._heartbeats, slot, claim, self._nodes.get(recorded_node_name(claim, slot)))
+        node = node_for_claim(slot, claim, self._nodes.get(recorded_node_name(claim, slot)))
         return SlotSnapshot(
             slot=slot,
             group=_unless_deleted(self._groups.get(slot.group, namespace)) if slot.group else None,
@@ -229,7 +229,7 @@ class UncachedSnapshotReader:
         claims = claims_of(slot, list_claims_for_slots(self._client, namespace, {name}))
         claim = claim_if_responsible(find_owning_claim(claims))
         node = get_or_none(self._client, CoreNode, recorded_node_name(claim, slot), namespace=None)
-        node = node_for_claim(self._heartbeats, slot, claim, node)
+        node = node_for_claim(slot, claim, node)
         jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))
         schedules = tuple(self._list_schedules(slot))
         return SlotSnapshot(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.power_on import is_power_off_demanded
+from homelab_autoscaler.claim.transitions import is_deleted_by_user
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -14,7 +14,9 @@ LEFT_ON: Final = "LeftOn"
 
 def is_power_off_ordered(snapshot: SlotSnapshot) -> bool:
     """Return whether a user or a power cut requires the machine to be off."""
-    return snapshot.keep_off is not None or snapshot.is_shutdown_urgent or is_power_off_demanded(snapshot)
+    claim = snapshot.owning_claim
+    is_deleted = claim is not None and is_deleted_by_user(claim)
+    return snapshot.keep_off is not None or snapshot.is_shutdown_urgent or snapshot.is_tested_off or is_deleted
 
 
 def why_left_on(snapshot: SlotSnapshot) -> str:
@@ -36,4 +38,4 @@ def why_left_on(snapshot: SlotSnapshot) -> str:
 
 def is_left_on(snapshot: SlotSnapshot) -> bool:
     """Return whether no shutdown follows or is under way, so that no finalizer has to wait for one."""
-    return bool(why_left_on(snapshot)) and not (snapshot.unfinished_jobs() or snapshot.shutdown_record.in_progress)
+    return bool(why_left_on(snapshot)) and not (snapshot.unfinished_jobs() or snapshot.shutdown_progress.in_progress)

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.slot.power_off_command import Failure
 
 
 class EndEvent(StrEnum):
@@ -42,8 +43,7 @@ class OperationEnd:
         claim: The claim as the monitor last read or wrote it.
         node: The Node that passed the readiness gate.
         never_ran: No power command was sent: no container ran, or the power driver reported that it sent nothing.
-        unreachable: The power driver could not reach the machine.
-        inhibited: The machine refused the command because of a systemd inhibitor, and nothing has changed.
+        failure: The cause of a shutdown Job's failure, if it needs its own handling.
         last_error: The error that the power driver or the pod reported.
         passed_gate: The machine passed the readiness gate.
     """
@@ -55,8 +55,7 @@ class OperationEnd:
     claim: NodeClaim | None = None
     node: CoreNode | None = None
     never_ran: bool = False
-    unreachable: bool = False
-    inhibited: bool = False
+    failure: Failure | None = None
     last_error: str = ""
     passed_gate: bool = False
 

@@ -16,9 +16,6 @@ from homelab_autoscaler.claim.sources import (
 )
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.claim.validation import invalid_claim_fields
-from homelab_autoscaler.lifecycle import power_on
-from homelab_autoscaler.lifecycle.boot import has_come_on
-from homelab_autoscaler.lifecycle.manual_power_on import kept_on_until
 from homelab_autoscaler.lifecycle.requests import MachineRequest
 from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
 from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, On, why_unreadable
@@ -71,18 +68,13 @@ def updated_record(inputs: RequestInput) -> StoredRequests:
             record = replace(record, adopted=False, untested=False)
         elif inputs.operator.schedules.why_closed(snapshot):
             record = replace(record, adopted=False)
-    if record.off and record.off.forced_at and _has_forced_boot_ended(inputs, record.off.forced_at):
+    if record.off and record.off.forced_at and _has_forced_boot_ended(snapshot, record.off.forced_at):
         record = replace(record, off=replace(record.off, forced_at=None))
     return record
 
 
-def _has_forced_boot_ended(inputs: RequestInput, forced_at: datetime) -> bool:
-    snapshot, record = inputs.snapshot, power_on.current_record(inputs.snapshot, inputs.settings)
-    sent_at = snapshot.shutdown_record.maybe_sent_at
-    if (record.is_manual or record.overrides) and record.since is not None and record.since > forced_at:
-        return True
-    # A Job can fail although its command took effect. The record then still describes the forced boot.
-    is_new_boot = not record.is_manual and sent_at and sent_at >= forced_at and has_come_on(snapshot, record)
+def _has_forced_boot_ended(snapshot: SlotSnapshot, forced_at: datetime) -> bool:
+    is_new_boot = snapshot.boot.manual and (snapshot.boot.since or forced_at) > forced_at
     return is_new_boot or not (snapshot.may_be_running or snapshot.take_back.claim)
 
 
@@ -123,8 +115,7 @@ def is_test_over(snapshot: SlotSnapshot) -> bool:
 
 
 def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
-    """Keep a machine that a person has powered on for its pool's `manualPowerOn.keepFor`."""
-    if power_on.keep_for(inputs.snapshot) is None:
-        return
-    if until := kept_on_until(inputs.snapshot, power_on.current_record(inputs.snapshot, inputs.settings)):
+    """Keep a machine on for a while after a boot without a claim."""
+    snapshot = inputs.snapshot
+    if (snapshot.is_running or snapshot.live_claim) and (until := snapshot.kept_on_until):
         yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)

@@ -41,8 +41,7 @@ def current_record(snapshot: SlotSnapshot) -> MaintenanceRecord:
     elif record.was_on and claim is None and not snapshot.is_running:
         record = replace(record, was_on=False, off_since=now)
     # A machine that a user powered on does not prove that the operator can boot it.
-    is_manual = snapshot.power_on_record is not None and snapshot.power_on_record.is_manual
-    if claim is not None and claim.phase is ClaimPhase.READY and not is_manual:
+    if claim is not None and claim.phase is ClaimPhase.READY and not snapshot.boot.manual:
         record = replace(record, failures=0, last_failure_reason=None)
     return record
 

@@ -22,7 +22,8 @@ from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, identify_job, slot_of_probe
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -228,12 +229,13 @@ class ActivityRecorder:
         old, slot = _old_and_new(event)
         if old is None or slot is None or old.metadata.annotations == slot.metadata.annotations:
             return
-        record = ShutdownRecord.read(slot)  # The progress of the shutdown, as stored in the slot's annotations.
-        attempt_has_ended = not record.in_progress and ShutdownRecord.read(old).in_progress
+        record = ShutdownProgress.read(slot)  # The progress of the shutdown, as stored in the slot's annotations.
+        attempt_has_ended = not record.in_progress and ShutdownProgress.read(old).in_progress
         if not attempt_has_ended or record.drain_started_at is None:
             return
         group = self._pool_to_count(slot.namespace, slot.name)
-        if group is None or self._is_shutdown_retry(slot, record) or ShutdownRecord.read(old).inhibited:
+        was_inhibited = PowerOffCommand.read(old).failure is Failure.INHIBITED
+        if group is None or self._is_shutdown_retry(slot, record) or was_inhibited:
             return
         pool = self.label.for_group(group)
         if record.ended_at is None:  # The shutdown is no longer in progress but never finished, so it was aborted.
@@ -250,7 +252,7 @@ class ActivityRecorder:
         self.activity.drains.labels(pool, result).inc()
         self.activity.drain_seconds.labels(pool).observe(max(0.0, duration.total_seconds()))
 
-    def _is_shutdown_retry(self, slot: Node, record: ShutdownRecord) -> bool:
+    def _is_shutdown_retry(self, slot: Node, record: ShutdownProgress) -> bool:
         """Return whether an earlier shutdown attempt exists, in which case the drain is already counted."""
         claims = self.claims.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
         claim = next((claim for claim in claims if claim.uid == record.claim_uid), None)

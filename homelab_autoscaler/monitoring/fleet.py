@@ -22,7 +22,7 @@ from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
 from homelab_autoscaler.views.ups import is_shed, ups_report
@@ -235,7 +235,7 @@ def _consecutive_boot_failures(slot: Node) -> int:
 def _shutdown_attempts(slot: Node, attempts_by_claim: dict[str, int]) -> int:
     if slot.status.phase is not SlotPhase.DRAINING:
         return 0
-    record = ShutdownRecord.read(slot)
+    record = ShutdownProgress.read(slot)
     # Attempts are counted on the claim, or in the slot's record if the shutdown has no claim.
     return attempts_by_claim.get(record.claim_uid, record.attempts)
 

@@ -179,7 +179,7 @@ class DriverContext:
         command_sent: Whether a command may have reached a device.
         is_shutdown: Whether the Job powers the machine off.
         overrides_use: Whether the shutdown ignores logins and inhibitors.
-        was_already_on: Whether a power-on succeeded without sending a command.
+        changed_nothing: Whether a power-on or power-off succeeded without sending a command.
         was_stopped: Whether the Job was asked to terminate before the driver had finished.
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
@@ -202,7 +202,7 @@ class DriverContext:
         self.is_shutdown = False
         self.overrides_use = False
         self._may_be_shutting_down = False
-        self.was_already_on = False
+        self.changed_nothing = False
         self.was_stopped = False
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False

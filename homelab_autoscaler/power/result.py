@@ -78,7 +78,7 @@ class PowerResult(KubeModel):
     Attributes:
         message: What happened, for users. For a failure, the cause and the fix.
         power_state: The state that the device confirmed at the end of a successful Job.
-        already_on: A power-on sent no command, because the device was already on.
+        unchanged: No command was sent, because the device already had the requested state.
         stopped: The driver received SIGTERM before it had finished.
         probe_incomplete: A probe had to leave something unchecked.
         no_answer: Wake-on-LAN gave up waiting for the machine to appear on the network. It may still boot.
@@ -92,7 +92,7 @@ class PowerResult(KubeModel):
 
     message: Annotated[str, BeforeValidator(lambda text: sanitize_message(str(text), MAX_MESSAGE_LENGTH))] = ""
     power_state: OnOrOff | None = None
-    already_on: bool = False
+    unchanged: bool = False
     stopped: bool = False
     probe_incomplete: bool = False
     no_answer: bool = False

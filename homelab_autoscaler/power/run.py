@@ -126,7 +126,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
             # An earlier step may have changed the power state, whatever the error of this step is.
             return ExitCode.UNCONFIRMED, str(error)
         return error.code, str(error)
-    context.was_already_on = request.action is PowerAction.ON and not context.command_sent
+    context.changed_nothing = request.action in {PowerAction.ON, PowerAction.OFF} and not context.command_sent
     return ExitCode.DONE, text
 
 
@@ -299,7 +299,7 @@ def build_result(code: ExitCode, text: str, context: DriverContext) -> PowerResu
     return PowerResult(
         message=text,
         power_state=states.get(context.reported_state) if code is ExitCode.DONE else None,
-        already_on=context.was_already_on,
+        unchanged=context.changed_nothing,
         stopped=context.was_stopped,
         probe_incomplete=context.probe_incomplete,
         no_answer=context.no_answer,

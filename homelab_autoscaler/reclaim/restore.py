@@ -12,16 +12,17 @@ owner is using it.
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
+from homelab_autoscaler.lifecycle.boot import Records
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_patch
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, patch_metadata
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import LastReclaim, return_grace_end
 
 if TYPE_CHECKING:
@@ -48,21 +49,18 @@ def end_reclaim(client: Client, reclaim: NodeReclaim) -> None:
         client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
 
 
-def forget_reclaimed_boot(snapshot: SlotSnapshot) -> dict[str, str]:
-    """Return the annotation that keeps a machine that a user has returned from being reclaimed when it resumes."""
-    record, reclaim = snapshot.power_on_record, snapshot.reclaim
-    if record is None or not record.reclaimed_boot_id:
+def end_manual_boot(snapshot: SlotSnapshot) -> dict[str, str | None]:
+    """Return the change that lets the operator power off a machine that it did not power on, once a user returns it."""
+    reclaim = snapshot.reclaim
+    if reclaim is None or names.ANNOTATION_ENDED_BY_OPERATOR in reclaim.metadata.annotations:
         return {}
-    # Without a NodeReclaim, this is certain only for a reclaim that the operator never ends.
-    by_user = names.ANNOTATION_ENDED_BY_OPERATOR not in reclaim.metadata.annotations if reclaim else record.has_resumed
-    return record.without_reclaimed_boot().to_annotation() if by_user else {}
+    return Records(replace(snapshot.boot, manual=False), snapshot.command).changes(snapshot.slot)
 
 
 def _return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelta) -> dict[str, str]:
     """Return the annotations that the slot still needs for a return that started at `since`.
 
-    There is no grace period if the machine is confirmed off, or if the operator ends a PowerButton reclaim. Only a
-    user's deletion of the NodeReclaim allows the operator to power off a machine that it did not power on.
+    There is no grace period if the machine is confirmed off, or if the operator ends a PowerButton reclaim.
     """
     until, reclaim = format_time(since + grace), snapshot.reclaim
     already_set = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL) == until
@@ -70,10 +68,7 @@ def _return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelt
     stays_with_owner = reclaim is not None and is_automatic and reclaim.spec.source is ReclaimSource.POWER_BUTTON
     if already_set or stays_with_owner or snapshot.decision_input().off_confirmed:
         return {}
-    annotations = {names.ANNOTATION_RETURN_UNTIL: until}
-    if reclaim is not None and not is_automatic:
-        annotations |= PowerOnRecord(PowerOnState.BY_OPERATOR, since).to_annotation()
-    return annotations
+    return {names.ANNOTATION_RETURN_UNTIL: until}
 
 
 class Restorer:
@@ -93,7 +88,7 @@ class Restorer:
         Raises:
             ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
-        if annotations := forget_reclaimed_boot(snapshot) | _return_annotations(snapshot, since, self._grace):
+        if annotations := end_manual_boot(snapshot) | _return_annotations(snapshot, since, self._grace):
             patch_metadata(self._client, snapshot.slot, {"annotations": annotations})
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):
             # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason, UpsState
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -62,10 +63,10 @@ def find_power_cut(group: Group | None) -> PowerCut | None:
 def unclaimed_since_resume(slot: Node, group: Group | None, claims: Iterable[NodeClaim]) -> datetime | None:
     """Return when the pool resumed, if the machine has been on since then and any source may still claim it."""
     at = group.status.ups.resumed_at if group and group.status.ups else None
-    record, last = PowerOnRecord.read(slot) if at else None, slot.status.last_claim
-    if at is None or record is None or record.is_off or record.state is PowerOnState.BY_OWNER:
+    if at is None or (boot := Boot.read(slot)).is_owners or PowerOffCommand.read(slot).succeeded:
         return None
-    if (record.since or at) > at + CLAIM_WAIT or (last and last.requested_at and last.requested_at >= at):
+    last = slot.status.last_claim
+    if (boot.since or at) > at + CLAIM_WAIT or (last and last.requested_at and last.requested_at >= at):
         return None
     reasons = {claim.metadata.annotations.get(names.ANNOTATION_END_REASON) for claim in claims if claim.holds_machine}
     return at if reasons <= {Reason.UPS_SHED} else None

@@ -63,6 +63,8 @@ class On(UserRequest):
 class Off(UserRequest):
     """The value of `StoredRequests.off`."""
 
+    set_at: Time | None = None
+    """When a user set it. It ends the time for which an earlier boot without a claim keeps the machine on."""
     forced_at: Time | None = None
     """When a user ran `unclaim --force`. The operator removes it when that boot has ended."""
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from homelab_api.v2alpha1 import DisplayStatus, Node
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.depends_on import HostRecord
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 
 def is_wake_only(slot: Node) -> bool:
@@ -31,8 +31,7 @@ def describe_power_off(slot: Node, *, force: bool = False, by_user: bool = True)
 
 def power_off_caveat(slot: Node, *, force: bool = False) -> str:
     """Return the words to append to a message that announces a power-off, or "" if the machine will get one."""
-    record, probe = PowerOnRecord.read(slot), slot.status.probe
-    has_owner = record is not None and (record.had_owner or record.state is PowerOnState.BY_OWNER)
+    has_owner, probe = Boot.read(slot).has_owner, slot.status.probe
     may_be_missing = slot.status.display_status in {DisplayStatus.BOOTING, DisplayStatus.NOT_READY}
     if has_owner and may_be_missing:
         return " only if its kubelet is running, because it has an owner"

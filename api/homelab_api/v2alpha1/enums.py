@@ -273,7 +273,6 @@ class SlotCondition(ConditionType):
     SHUTDOWN_PENDING = "ShutdownPending", Polarity.PROBLEM_IF_TRUE
     JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
     """Why the last Job failed, as reported by its power driver or by Kubernetes."""
-    JOB_LOST = "JobLost", Polarity.PROBLEM_IF_TRUE
     POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
     POWER_FLAPPING = "PowerFlapping", Polarity.PROBLEM_IF_TRUE
     POWERS_ON_BY_ITSELF = "PowersOnByItself", Polarity.PROBLEM_IF_TRUE

@@ -138,8 +138,6 @@ class NodeClaimStatus(KubeModel):
     """Number of this startup attempt. It increases with each consecutive failure."""
     node_name: Name = ""
     """Name of the machine's Kubernetes node."""
-    inherited_pending_shutdown: bool = False
-    """An earlier claim may have powered the machine on, so this claim powers it off when it ends."""
     job_name: Name = ""
     """Name of the startup Job."""
     shutdown_attempts: Annotated[int, Bounds(minimum=0)] = 0

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
 spec:
   group: infra.homecluster.dev
   names:
@@ -764,7 +764,8 @@ spec:
                 type: object
                 properties:
                   keepFor:
-                    description: Keep the machine on for this time, at most 30d. By default, it is powered off again.
+                    description: Keep the machine on for this time, at most 30d. With an activity check or a probe,
+                      the idle timeout is the minimum.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodeclaims.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
 spec:
   group: infra.homecluster.dev
   names:
@@ -237,10 +237,6 @@ spec:
                 description: Name of the machine's Kubernetes node.
                 type: string
                 maxLength: 253
-              inheritedPendingShutdown:
-                description: An earlier claim may have powered the machine on, so this claim powers it off when
-                  it ends.
-                type: boolean
               jobName:
                 description: Name of the startup Job.
                 type: string

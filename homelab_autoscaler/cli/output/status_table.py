@@ -15,7 +15,7 @@ from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase.observation import observe
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.slot.boot_record import has_orphaned_shutdown, needs_shutdown, stored_boot
 from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
@@ -203,11 +203,11 @@ def _powered_on_slots(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
 
 def _reason_may_be_on(machine: MachineObjects, node: CoreNode | None) -> str:
     """Return why a machine without a kubelet heartbeat may still be on, or "" if nothing suggests that."""
-    slot, claims, jobs = machine.slot, machine.claims, machine.jobs
+    slot, claims, boot = machine.slot, machine.claims, stored_boot(machine.slot, machine.claims)
     # The snapshot has no Leases, so it cannot confirm that the heartbeat has stopped.
-    if any(needs_shutdown(claim, jobs, appears_off=False, record=PendingShutdown.read(slot)) for claim in claims):
+    if any(needs_shutdown(claim, boot, appears_off=False) for claim in claims):
         return "it was powered on for a claim, and no shutdown has been confirmed since"
-    if find_orphaned_shutdown(slot, claims, jobs) is not None:
+    if has_orphaned_shutdown(boot, claims):
         return "it was powered on for a claim that no longer exists, and no shutdown has been confirmed since"
     if any(entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in slot.status.conditions):
         return "no shutdown was confirmed (PowerUnknown)"

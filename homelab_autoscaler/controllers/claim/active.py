@@ -28,7 +28,6 @@ from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadl
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -201,9 +200,6 @@ def _find_exceeded_startup_limit(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
 ) -> Failure | None:
     """Return a failure if the claim exceeded the attempt limit or its deadline, or None."""
-    if snapshot.take_back.awaits_delayed_stop(snapshot.node, snapshot.now, deps.settings):
-        message = "the power device may still carry out the last shutdown. Claim the machine again when it is off"
-        return Failure(Reason.DEADLINE_EXCEEDED, message)
     if found_machine_running(snapshot) or snapshot.is_shed:
         return None
     if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:
@@ -263,11 +259,7 @@ def _is_finalizer_missing(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the claim lacks the operator's finalizer, although its startup has begun."""
     if claim.committed:
         return False
-    pending_shutdown = PendingShutdown.read(snapshot.slot)
     if claim.status.started_at is not None or claim.phase is ClaimPhase.READY:
         return True
     # A pending shutdown for this claim shows that its startup Job may have powered the machine on.
-    may_have_powered_on = (
-        pending_shutdown is not None and pending_shutdown.claim_uid == claim.uid and pending_shutdown.is_pending
-    )
-    return may_have_powered_on and claim.status.job_name != ""
+    return snapshot.boot.claim_uid == claim.uid and claim.status.job_name != ""

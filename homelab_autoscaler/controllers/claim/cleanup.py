@@ -31,17 +31,14 @@ from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.stored_requests import is_recorded
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
-from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet, standalone
-from homelab_autoscaler.lifecycle.node.outdated import is_outdated
+from homelab_autoscaler.lifecycle import missing_kubelet, standalone
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import can_finalize_claim
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.job_identity import is_requested_by
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_claim_shutdown
 from homelab_autoscaler.slot.reclaim_request import is_created_before_return_grace_end
 
 if TYPE_CHECKING:
@@ -65,9 +62,7 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         _complete(deps, claim, Reason.ABANDONED, "a user set the abandon annotation, so the machine may still be on")
         return None
     has_running_job = _has_unfinished_job(snapshot, claim)
-    was_off = can_finalize_claim(snapshot.decision_input()) or manual_power_on.has_outlived_claim(
-        snapshot, deps.settings
-    )
+    was_off = can_finalize_claim(snapshot.decision_input()) or snapshot.has_outlived_claim
     if not has_running_job and (was_off or standalone.is_left_on(snapshot)):
         _complete(deps, claim, end_reason(claim), "" if was_off else standalone.why_left_on(snapshot))
         return None
@@ -76,25 +71,12 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         _complete(deps, claim, end_reason(claim), missing_kubelet.describe(snapshot)[1], power_unknown=True)
         return None
     if not has_running_job and _should_give_up_shutdown(deps.settings, snapshot, claim):
-        warning = wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)
+        warning = wording.describe_unconfirmed_shutdown(snapshot.command)
         _report_power_unknown(deps, snapshot, warning)
         _complete(deps, claim, end_reason(claim), warning, power_unknown=True)
         return None
     update_kubelet_alive_condition(deps, snapshot, claim)
     return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
-
-
-def complete_before_heartbeat_expires(deps: ControllerDependencies, slot: Node) -> None:
-    """Complete the slot's deleted claim if the power device has confirmed the power-off, so that a new one can follow.
-
-    The Node is not deleted, because that requires a stopped heartbeat.
-    """
-    snapshot = deps.uncached_snapshots.read(slot.namespace, slot.name)
-    claim = snapshot.owning_claim if snapshot else None
-    if snapshot is None or claim is None or not (claim.active and claim.deleting) or snapshot.has_pending_shutdown:
-        return
-    if not snapshot.unfinished_jobs() and is_outdated(deps.heartbeats, snapshot.slot, snapshot.node):
-        _complete(deps, claim, end_reason(claim))
 
 
 def complete_before_boot(deps: ControllerDependencies, claim: NodeClaim, reason: Reason) -> None:
@@ -187,8 +169,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     """Remove a finished claim's finalizer once the claim is no longer responsible for the machine.
 
     Returns:
-        When to check again, or None once the finalizer is removed. `_pass_pending_shutdown` and
-        `_finalize_after_reclaim` return the same.
+        When to check again, or None once the finalizer is removed. `_pass_pending_shutdown` returns the same.
     """
     requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if _has_unfinished_job(snapshot, claim):
@@ -200,7 +181,11 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     if owning_claim is not None and owning_claim.active:
         return _pass_pending_shutdown(deps, snapshot, claim, owning_claim)
     if claim.status.reason is Reason.EMERGENCY_RECLAIM:
-        return _finalize_after_reclaim(deps, snapshot, claim)
+        return (
+            requeue_at
+            if snapshot.is_reclaimed
+            else _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
+        )
     # A PowerButton reclaim takes the place of the claim's shutdown.
     left_to_owner = snapshot.reclaim is not None and snapshot.reclaim.spec.source is ReclaimSource.POWER_BUTTON
     confirmed_off = (
@@ -212,7 +197,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     elif not confirmed_off and not left_to_owner:
         if not _should_give_up_shutdown(deps.settings, snapshot, claim):
             return requeue_at
-        _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.shutdown_record))
+        _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.command))
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
 
 
@@ -227,22 +212,6 @@ def _pass_pending_shutdown(
     relies_on_boot = owning_claim.phase is ClaimPhase.PENDING and was_superseded_during_boot(claim)
     if not owning_claim.committed or relies_on_boot:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
-    was_reclaimed = claim.status.reason is Reason.EMERGENCY_RECLAIM  # That leaves no pending shutdown.
-    if (
-        not was_reclaimed
-        and snapshot.claim_needs_shutdown(claim)
-        and not owning_claim.status.inherited_pending_shutdown
-    ):
-        deps.claim_status.inherit_pending_shutdown(owning_claim)
-    return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
-
-
-def _finalize_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Remove the finalizer after the reclaim ends. Report PowerUnknown if the machine only seems to be off."""
-    if snapshot.is_reclaimed:
-        return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
-    if snapshot.power is PowerState.OFF and snapshot.claim_needs_shutdown(claim):
-        _report_power_unknown(deps, snapshot, "the machine was reclaimed before its shutdown was confirmed")
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
 
 
@@ -285,28 +254,10 @@ def _clean_up_and_remove_finalizer(
         requeue_at = deps.node_deleter.delete_or_wait(snapshot, off_at)
         if requeue_at is not None:
             return requeue_at
-    _close_pending_shutdown(deps, snapshot, claim)
+    if (boot := Boot.read(snapshot.slot)).claim_uid == claim.uid:
+        patch_metadata(deps.client, snapshot.slot, {"annotations": boot.without_pending_shutdown().to_annotation()})
     _remove_finalizer(deps, claim)
     return None
-
-
-def _close_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
-    """Mark the slot's record of this claim's pending shutdown as completed.
-
-    If no shutdown Job completed the shutdown, remove the record instead.
-    """
-    record = PendingShutdown.read(snapshot.slot)
-    if record is None or record.claim_uid != claim.uid or not record.is_pending:
-        return
-    # The Job monitor may not have recorded the shutdown yet. It writes the same value, so either can write first.
-    end_times = [job_ended_at(job) for job in snapshot.jobs if completes_claim_shutdown(job, claim)]
-    completed_at = max((at for at in end_times if at is not None), default=None)
-    annotation_patch = (
-        pending_shutdown.completed_annotation(snapshot.slot, completed_at)
-        if completed_at is not None
-        else pending_shutdown.removed_annotation(snapshot.slot)
-    )
-    patch_metadata(deps.client, snapshot.slot, {"annotations": annotation_patch})
 
 
 def delete_claim_of_deleted_slot(deps: ControllerDependencies, claim: NodeClaim) -> None:

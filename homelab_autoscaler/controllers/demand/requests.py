@@ -8,13 +8,11 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.demand.mounts import WatchedMounts
-from homelab_autoscaler.demand.idle import find_min_size_request, fits_pending_pod
+from homelab_autoscaler.demand.idle import find_min_size_request
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.usage import Usage
-from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
 from homelab_autoscaler.runtime import IncompleteListError
-from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -49,13 +47,6 @@ class PodRequests:
             yield replace(request, is_polled=True)
         elif requester := (snapshot.node and self._find_requester(inputs)) or self._find_waiting_pod(inputs):
             yield MachineRequest(WAKE_ON_DEMAND, requester, wakes=snapshot.live_claim is not None, is_polled=True)
-
-    def is_needed_after_reboot(self, inputs: RequestInput) -> bool:
-        """Return whether a pod runs on a node that has just booted, or is pending and fits it."""
-        view, node, group = self.workloads.view(), inputs.snapshot.node, inputs.snapshot.group
-        if view is None or node is None or group is None or group.spec.wake_on_demand is None:
-            return False
-        return bool(self._find_requester(inputs)) or fits_pending_pod(view, node, group)
 
     def _find_waiting_pod(self, inputs: RequestInput) -> str:
         """Return the first pod that names or mounts the machine, or that is pending and waits for it, or ""."""
@@ -92,10 +83,8 @@ class PodRequests:
 
 def _may_keep_on(inputs: RequestInput) -> bool:
     """Return whether pods may request the machine. Without an active claim, it must be able to run them soon."""
-    snapshot, record = inputs.snapshot, power_on.current_record(inputs.snapshot, inputs.settings)
-    if record.state is PowerOnState.BY_OWNER:
-        return False
-    if snapshot.live_claim is not None or snapshot.is_usable:
+    snapshot, boot = inputs.snapshot, inputs.snapshot.boot
+    if snapshot.live_claim is not None:
         return True
-    is_starting = record.is_manual and record.since and abs(snapshot.now - record.since) < _NODE_STARTUP_WAIT
-    return snapshot.is_running and bool(is_starting)
+    is_starting = snapshot.is_running and boot.since and snapshot.now - boot.since < _NODE_STARTUP_WAIT
+    return not boot.is_owners and (snapshot.is_usable or bool(is_starting))

@@ -17,7 +17,6 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, WakeOnDemandStatus
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.controllers.claim.cleanup import complete_before_heartbeat_expires
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.controllers.mappers import pool_changed
@@ -134,8 +133,6 @@ class WakeReconciler:
         self._store_records(view, planner.records)
         for claim in (*plan.cancels, *plan.abandoned):
             deps.claim_status.set_idle(claim, ENDED)  # The slot controller releases it unless it has another request.
-        for slot in plan.powered_off:
-            complete_before_heartbeat_expires(deps, slot)
         delays = [deps.settings.idle_resync, *self._run_batch(plan)]
         pending = [pod for pod in view.unbound_pods if pod.state.unschedulable_since]
         uids = {pod.uid for pod in pending} | {pod.uid for pod, _ in (*plan.waiting, *plan.unmet)}

@@ -27,10 +27,10 @@ from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition,
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
-from homelab_autoscaler.lifecycle import events, manual_power_on
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim, forget_reclaimed_boot
+from homelab_autoscaler.reclaim.restore import Restorer, end_manual_boot, end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result, patch_metadata, reread
 from homelab_autoscaler.slot.reclaim_request import LastReclaim, is_already_handled, read_reclaim_request
@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.reclaim.eject import Ejector, EjectProgress
     from homelab_autoscaler.runtime import Request
+    from homelab_autoscaler.settings import Settings
 
 T = TypeVar("T")
 
@@ -199,13 +200,10 @@ class ReclaimReconciler:
         """
         ends_at = None
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
-            ends_at = manual_power_on.button_reclaim_end(snapshot, self._deps.settings)
+            ends_at = _button_reclaim_end(snapshot, self._deps.settings)
             if ends_at is not None and snapshot.now >= ends_at:
                 end_reclaim(self._deps.client, reclaim)
                 return Result()
-            if reclaim.spec.reason != (reason := manual_power_on.button_reclaim_reason(snapshot)):
-                with steps.attempt(Step.RECORD):
-                    reclaim = patch_metadata(self._deps.client, reclaim, {}, spec={"reason": reason})
         self._clear_handled_request(snapshot, steps)
         conditions = self._ejector.keep_empty(snapshot, reclaim, steps)
         leave = self._run_leave_job(snapshot, reclaim, steps)
@@ -254,7 +252,7 @@ class ReclaimReconciler:
         ejection, the slot controller removes the cordon and the taint.
         """
         if reclaim.deleting:
-            if annotations := forget_reclaimed_boot(snapshot):
+            if annotations := end_manual_boot(snapshot):
                 patch_metadata(self._deps.client, snapshot.slot, {"annotations": annotations})
             self._remove_finalizer(reclaim)
             return Result()
@@ -315,6 +313,16 @@ class ReclaimReconciler:
             **({"annotations": new_annotations} if new_annotations else {}),
         }
         return patch_metadata(self._deps.client, reclaim, metadata)
+
+
+def _button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
+    """Return when a PowerButton reclaim ends because the machine has had time to reboot, or None while it runs."""
+    if not snapshot.decision_input().off_confirmed:
+        return None
+    group, down_since = snapshot.group, snapshot.observation.since
+    seconds = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
+    seconds += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
+    return down_since + timedelta(seconds=seconds) if down_since and down_since <= snapshot.now else snapshot.now
 
 
 def _seconds_until(time: datetime | None, now: datetime) -> float | None:

@@ -11,7 +11,7 @@ from homelab_api.v2alpha1 import ClaimCondition, Node
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, release_due_at
-from homelab_autoscaler.lifecycle import activity, events
+from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, has_counters
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
@@ -46,7 +46,7 @@ def check_activity(deps: ControllerDependencies, snapshot: SlotSnapshot, result:
         return CONTINUE
     wait = next((entry for entry in result.conditions if entry.reason in _WAIT_REASONS), None) or _idle_wait(snapshot)
     try:
-        requeue_at = _advance(deps, snapshot, wait, needs_baseline=_needs_baseline(snapshot, result))
+        requeue_at = _advance(deps, snapshot, wait, needs_baseline=_needs_baseline(snapshot))
     except ConflictError:  # An earlier step has written the slot.
         requeue_at = deps.after_requeue_delay(snapshot.now)
     return StepResult(requeue_at, (wait,) if wait else ())
@@ -61,12 +61,11 @@ def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
     return activity.find_wait(snapshot.slot, snapshot.now, is_urgent=snapshot.is_shutdown_urgent)
 
 
-def _needs_baseline(snapshot: SlotSnapshot, result: StepResult) -> bool:
+def _needs_baseline(snapshot: SlotSnapshot) -> bool:
     """Return whether the idle timeout is running for a machine whose check measures its load."""
     claim = snapshot.owning_claim
-    came_up_unclaimed = any(entry.reason == events.POWERED_ON_MANUALLY for entry in result.conditions)
-    is_idle = came_up_unclaimed or (claim is not None and release_due_at(claim, snapshot.group) is not None)
-    return is_idle and snapshot.is_running and has_counters(snapshot.slot)
+    is_idle = snapshot.kept_on_until or (claim is not None and release_due_at(claim, snapshot.group))
+    return bool(is_idle) and snapshot.is_running and has_counters(snapshot.slot)
 
 
 def _advance(
@@ -171,12 +170,12 @@ def _is_power_off_due(snapshot: SlotSnapshot) -> bool:
 
 def _is_claimed_in_new_boot(snapshot: SlotSnapshot) -> bool:
     claim, used_boot = snapshot.owning_claim, snapshot.activity.boot_id
-    return bool(claim and claim.wants_machine and used_boot) and snapshot.take_back.ready_boot_id not in {"", used_boot}
+    return bool(claim and claim.wants_machine and used_boot) and snapshot.boot.id != used_boot
 
 
 def _store(deps: ControllerDependencies, snapshot: SlotSnapshot, record: ActivityRecord) -> None:
     changes = ActivityRecord.changes(snapshot.slot, None if record == ActivityRecord() else record)
-    shutdown = snapshot.shutdown_record
+    shutdown = snapshot.shutdown_progress
     if record.reports_use_or_failure and not shutdown.in_progress and current_drain_start(snapshot):
         # Pods can arrive during the wait, so the next drain needs its full timeout.
         changes |= shutdown.with_drain_paused().to_annotation()

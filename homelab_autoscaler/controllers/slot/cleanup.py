@@ -17,6 +17,7 @@ from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_c
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
+from homelab_autoscaler.lifecycle.shutdown.monitor import lost_job_changes
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import RuleName, matching_rule
@@ -32,6 +33,7 @@ from homelab_autoscaler.slot.device_conflicts import (
 )
 from homelab_autoscaler.slot.local_storage import LocalStorage
 from homelab_autoscaler.slot.lock import LockKind, read_lock
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -105,11 +107,12 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     """Release the lock of an operation that a reclaim interrupted. Nothing else would release it."""
     if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim) or snapshot.unfinished_jobs():
         return CONTINUE
-    record = snapshot.shutdown_record
+    record = snapshot.shutdown_progress
     if record.in_progress and snapshot.unrecorded_shutdown_job is None:
         # A drain alone is no shutdown. A lost Job ends now, or it would seem recent when the machine is returned.
-        lost = record.ended(snapshot.now, events.JOB_DELETED)
-        annotations = (lost if snapshot.missing_shutdown_job else record.rolled_back(record.job_name)).to_annotation()
+        annotations = ShutdownProgress.changes(snapshot.slot, record.rolled_back(record.job_name))
+        if snapshot.missing_shutdown_job:
+            annotations = lost_job_changes(snapshot, f"Job {record.job_name} was stopped for a reclaim")
         patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
         return stop_and_requeue(deps, snapshot)
     return stop_and_requeue(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE

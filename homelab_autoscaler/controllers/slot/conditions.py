@@ -178,7 +178,7 @@ def common_conditions(snapshot: SlotSnapshot, settings: Settings, policy: PodPol
     changes = [
         autoscaler_condition(snapshot),
         exhausted_condition(snapshot, settings),
-        *pending_shutdown_conditions(snapshot),
+        orphaned_shutdown_condition(snapshot),
         kubelet_alive_condition(snapshot),
         token_not_mounted_condition(snapshot.slot, policy),
         power_resolved_condition(snapshot),
@@ -277,36 +277,15 @@ def _with_stable_message(snapshot: SlotSnapshot, change: Condition) -> Condition
     return change.model_copy(update={"message": wording.stable_message(change.message, existing.message)})
 
 
-def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
-    """Return the conditions for a pending shutdown whose claim is gone, and for a shutdown Job of unknown outcome."""
-    changes = []
-    orphaned, record = snapshot.orphaned_shutdown, snapshot.shutdown_record
-    if orphaned is not None:
-        since = f" at {format_time(orphaned.pending_since)}" if orphaned.pending_since else ""
-        claim_text = (
-            f"a claim (UID {orphaned.claim_uid}) that was force-deleted or lost its finalizer"
-            if orphaned.claim_uid
-            else "an unknown claim"
-        )
-        message = (
-            f"the machine may have been powered on{since} for {claim_text}, and is not confirmed off. Unless it is "
-            "claimed, it will be powered off before it becomes available again"
-        )
-        changes.append(
-            new_condition(
-                SlotCondition.SHUTDOWN_PENDING,
-                True,
-                "ClaimMissing" if orphaned.claim_uid else "AnnotationUnreadable",
-                message,
-            )
-        )
-    decision_input = snapshot.decision_input()
-    not_requested = snapshot.owning_claim is None or not snapshot.owning_claim.wants_machine
-    is_retried = not_requested and decision_input.counts_as_on and not snapshot.is_reclaimed
-    if record.job_lost_reason and not record.in_progress and is_retried:
-        message = f"the result of Job {record.job_name} is unknown. If the machine stays on, the shutdown is retried"
-        changes.append(new_condition(SlotCondition.JOB_LOST, True, record.job_lost_reason, message))
-    return changes
+def orphaned_shutdown_condition(snapshot: SlotSnapshot) -> Condition | None:
+    """Return a condition if a shutdown is pending although its claim is gone, or None."""
+    if not snapshot.has_orphaned_shutdown:
+        return None
+    message = (
+        f"the machine may have been powered on for a claim (UID {snapshot.boot.claim_uid}) that was force-deleted or "
+        "lost its finalizer. Unless it is claimed, it will be powered off before it becomes available again"
+    )
+    return new_condition(SlotCondition.SHUTDOWN_PENDING, True, "ClaimMissing", message)
 
 
 def is_abandoned(slot: Node) -> bool:

@@ -21,13 +21,13 @@ from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
     activity,
+    boot,
     cleanup,
     finalizer,
     hosts,
     maintenance,
     operations,
     pending_shutdown,
-    power_on,
     requests,
     status,
     wake,
@@ -108,20 +108,18 @@ STAGES: Final = (
     Stage(
         steps=(
             hosts.record_dependents,
+            boot.record_boot,
             pending_shutdown.sync,
             requests.store_requests,
             cleanup.finish_missed_return,  # Starts the grace period that delays the shutdown of a returned machine.
             delete_tampered_jobs,  # Before `resume_suspended_jobs`, which would resume such a Job.
-            power_on.record_power_on,  # Reads the startup Job's pod, which the next step may delete.
             operations.watch_unsuspended_job,
-            power_on.record_end_of_old_boot,
             cleanup.record_shared_devices,
             maintenance.update_record,
         ),
         on_stop=END,
     ),
     Stage(steps=(wake.repeat_startup,), on_denial=ContinueAt.NEXT_STAGE),
-    Stage(steps=(power_on.taint_sleeping_node, power_on.reclaim_resumed_machine), on_stop=END, on_denial=LAST_STAGE),
     Stage(
         when=lambda snapshot, _: snapshot.group is None and not snapshot.is_reclaimed,
         steps=(resolve_stopped_job, abort_without_group, end_grace_period_without_group),
@@ -155,7 +153,6 @@ STAGES: Final = (
             cancel_obsolete_startup,
             operations.record_finished_job,
             operations.uncount_inhibited_job,
-            operations.record_outlasted_command,
             requests.sync_claim,
             pending_shutdown.give_up_if_unconfirmed,  # Before the next step, which stops while a shutdown is due.
             operations.trigger_due_operation,
@@ -171,8 +168,8 @@ STAGES: Final = (
         ),
         on_denial=LAST_STAGE,
     ),
-    instead_of_shutdown(Alternative.ADOPT, power_on.adopt),
-    instead_of_shutdown(Alternative.LEAVE_TO_OWNER, power_on.leave_to_owner),
+    instead_of_shutdown(Alternative.ADOPT, boot.adopt),
+    instead_of_shutdown(Alternative.LEAVE_TO_OWNER, boot.leave_to_owner),
     Stage(steps=(WithResult(activity.check_activity),), on_denial=ContinueAt.NEXT_STAGE),
     Stage(steps=(hosts.report_unavailable_host,)),  # Replaces any other wait, because sources choose slots by it.
     Stage(steps=(WithResult(status.copy_waits_to_claim), update_kept_node), on_denial=LAST_STAGE),

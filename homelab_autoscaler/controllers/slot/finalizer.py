@@ -35,8 +35,8 @@ from homelab_autoscaler.lifecycle.node.patches import (
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, Result, get_or_none, patch_metadata
-from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
+from homelab_autoscaler.slot.finalizer import without_finalizer
 from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     for claim in snapshot.claims:
         delete_claim_of_deleted_slot(deps, claim)
     if names.FINALIZER_SLOT in slot.metadata.finalizers:
-        patch_metadata(deps.client, slot, {"finalizers": pending_shutdown.without_finalizer(slot)})
+        patch_metadata(deps.client, slot, {"finalizers": without_finalizer(slot)})
     return Result()
 
 
@@ -88,7 +88,7 @@ def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     if node is None or snapshot.is_foreign_node or older_slot is not None:
         return
     has_unknown_result = snapshot.unrecorded_shutdown_job or snapshot.missing_shutdown_job
-    may_power_off = (has_unknown_result or snapshot.take_back.maybe_sent_at) and snapshot.may_be_running
+    may_power_off = (has_unknown_result or snapshot.command.may_take_effect) and snapshot.may_be_running
     patch = on_demand_taint_patch(node, group=None) if may_power_off else cleanup_patch(node)
     node, error = deps.node_writer.try_apply(node, merge(patch, scale_down_patch(node, disable=False)))
     if error and not error.is_persistent:

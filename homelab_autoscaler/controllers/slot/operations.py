@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from contextlib import nullcontext
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -38,10 +37,11 @@ from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadl
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, RequeueError, TransitionContext
 from homelab_autoscaler.phase import MachineState, Operation, next_event
-from homelab_autoscaler.runtime import ApiError, ForbiddenError, patch_metadata
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.runtime import ApiError, ForbiddenError
+from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind, read_lock
+from homelab_autoscaler.slot.power_off_command import Failure
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
@@ -61,7 +61,7 @@ def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     """Start or continue the operation that the decision table requests, if there is one."""
     operation = next_event(snapshot.decision_input())
     if operation is None:
-        return StepResult(conditions=tuple(conditions.recent_shutdown(snapshot)))
+        return CONTINUE
     ctx = TransitionContext(deps, snapshot)
     result = _trigger(deps, ctx, operation)
     return result | StepResult(stop=True, alternative=ctx.blocked.alternative if ctx.blocked else None)
@@ -110,7 +110,7 @@ def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapsh
     if not job.finished or (job.succeeded and snapshot.settle_until() is not None):
         # The Job monitor has missed a Job that ended quickly or during a restart. A wake may wait for its result.
         return StepResult(monitor=job.finished)
-    if not snapshot.shutdown_record.in_progress or not was_unsuspended_by_operator(job):
+    if not snapshot.shutdown_progress.in_progress or not was_unsuspended_by_operator(job):
         return CONTINUE  # There is no shutdown to end, or `lifecycle/jobs/tampering.py` handles the Job.
     end_if_finished(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, job))
     return stop_and_requeue(deps, snapshot)
@@ -146,23 +146,10 @@ def record_missing_shutdown_job(deps: ControllerDependencies, snapshot: SlotSnap
     return stop_and_requeue(deps, snapshot)
 
 
-def record_outlasted_command(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record when a power-off command can no longer take effect, so that the machine can be taken back."""
-    claim, sent_at = snapshot.owning_claim, snapshot.shutdown_record.maybe_sent_at
-    due_at = snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, deps.settings)
-    # The claim that proves a later boot may be deleted.
-    has_booted = sent_at and claim and claim.wants_machine and (claim.status.ready_at or sent_at) > sent_at
-    if not has_booted and (due_at is None or snapshot.now < due_at):
-        return StepResult(due_at)
-    record = replace(snapshot.shutdown_record, outlasted=True)
-    patch_metadata(deps.client, snapshot.slot, {"annotations": record.to_annotation()})
-    return stop_and_requeue(deps, snapshot)
-
-
 def uncount_inhibited_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Give the claim back the attempt of a Job that an inhibitor refused. Return whether that was necessary."""
-    claim, record = snapshot.owning_claim, snapshot.shutdown_record
-    if claim is None or record.ended_at is None or not record.inhibited:
+    claim, record = snapshot.owning_claim, snapshot.shutdown_progress
+    if claim is None or record.ended_at is None or snapshot.command.failure is not Failure.INHIBITED:
         return False
     if is_counted := claim.status.shutdown_job_name == record.job_name:
         deps.claim_status.revert_shutdown_attempt(claim, record.job_name)
@@ -210,8 +197,8 @@ def _handle_blocked(
         return result | _report_deferred(deps, snapshot, blocked.message)  # Only the lock's holder may undo work.
 
     if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
-        can_uncordon = has_drain_changes(snapshot.node) and snapshot.take_back.maybe_sent_at is None
-        if blocked.effect is Effect.CANCEL and (can_uncordon or snapshot.shutdown_record.in_progress):
+        can_uncordon = has_drain_changes(snapshot.node) and not snapshot.command.may_take_effect
+        if blocked.effect is Effect.CANCEL and (can_uncordon or snapshot.shutdown_progress.in_progress):
             rollback.abort(deps, snapshot, blocked.message)
     elif ctx.job is None and found_machine_running(snapshot):
         deps.locks.clear_stale(snapshot.slot)  # The claim took the lock for its readiness gate, and now has to wait.
@@ -268,14 +255,14 @@ def _report_deferred(deps: ControllerDependencies, snapshot: SlotSnapshot, messa
 
 
 def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> None:
-    """Delete a suspended Job that is no longer needed, and undo the shutdown record or pending shutdown it caused."""
+    """Delete a suspended Job that is no longer needed, and undo the progress record or pending shutdown it caused."""
     log.info("deleting suspended Job that is no longer needed", slot=snapshot.slot.name, job=job.name)
     if not deps.jobs.cancel(job):
         return  # The Job may have run, so it counts as lost.
     if job_type(job) == names.JOB_TYPE_SHUTDOWN:
         rollback.unlock_as_aborted(deps, snapshot, job.name)
     elif job_id := identify_job(job):
-        annotations = pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
+        annotations = cancel_startup(snapshot.slot, job_id.requester_uid)
         if annotations:
             deps.locks.release_and_annotate(snapshot.slot, annotations)
 
@@ -290,7 +277,7 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     # A committed claim has the operator's finalizer, so it is already past both waits.
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
-    if claim.replaced_uid and snapshot.shutdown_record.in_progress:
+    if claim.replaced_uid and snapshot.shutdown_progress.in_progress:
         return CONTINUE  # The drain that it takes back is only now being aborted.
     until = already_on.shutdown_possible_until(deps.settings, snapshot, claim)
     if until is not None:

@@ -14,8 +14,8 @@ from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot, complete_before_heartbeat_expires
-from homelab_autoscaler.controllers.slot.power_on import adopt
+from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot
+from homelab_autoscaler.controllers.slot.boot import adopt
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.shutdown import adoptable
@@ -73,8 +73,6 @@ def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
         if _create_claim(deps, snapshot):
             return stop_and_requeue(deps, snapshot)
         due_at = deps.after_requeue_delay(snapshot.now)
-    elif request.wakes and snapshot.shutdown_record.lease_at_power_off and snapshot.take_back.released_uid:
-        complete_before_heartbeat_expires(deps, snapshot.slot)
     waiting = conditions.still_requested(describe_next_claim(inputs, request))
     return result | StepResult(due_at or deps.after_retry_interval(snapshot.now), (waiting,))
 

@@ -11,7 +11,7 @@ from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_con
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
-from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet
+from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
@@ -43,7 +43,6 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.STARTUP_PAUSED,
     SlotCondition.SHUTDOWN_PENDING,
     SlotCondition.JOB_FAILED,
-    SlotCondition.JOB_LOST,
     SlotCondition.TOKEN_NOT_MOUNTED,
     SlotCondition.WRONG_MACHINE,
     SlotCondition.SHARED_MACHINE_ID,
@@ -107,7 +106,6 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         *result.conditions,
         *conditions.common_conditions(snapshot, deps.settings, deps.options.pod_policy),
         *identity_conditions,
-        *_powers_on_by_itself(deps, snapshot),
     ]
     warnings = (
         dropped_keys_condition(slot),
@@ -148,20 +146,6 @@ def _kubelet_missing(snapshot: SlotSnapshot) -> Condition | None:
     if not (reported and missing_kubelet.is_reported(snapshot.slot)) or snapshot.is_running or snapshot.is_reclaimed:
         return None
     return new_condition(SlotCondition.NEEDS_HUMAN, True, reported.reason, reported.message)
-
-
-def _powers_on_by_itself(deps: ControllerDependencies, snapshot: SlotSnapshot) -> list[Condition]:
-    record = snapshot.power_on_record
-    if record is None or not manual_power_on.powers_on_by_itself(snapshot, record, deps.settings):
-        return []
-    message = (
-        "the machine came back on directly after its last shutdowns, so manualPowerOn.keepFor does not apply. Check "
-        "its Wake-on-LAN and power restore settings. To keep it on, run "
-        f"`homelab-autoscaler claim {snapshot.slot.name}`"
-    )
-    condition = new_condition(SlotCondition.POWERS_ON_BY_ITSELF, True, "ReturnsAfterShutdown", message)
-    publish_if_changed(deps, snapshot, condition, reason=condition.type)
-    return [condition]
 
 
 def publish_if_changed(deps: ControllerDependencies, snapshot: SlotSnapshot, change: Condition, reason: str) -> None:

@@ -15,7 +15,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
-from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import blocks_repeated_startup, first_blocker
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
@@ -24,7 +24,6 @@ from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.harmless_startup import can_wake_again, has_harmless_startup
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
@@ -84,8 +83,8 @@ def _may_wake(deps: ControllerDependencies, snapshot: SlotSnapshot, operator: Op
 
 
 def _replace_job(deps: ControllerDependencies, snapshot: SlotSnapshot, finished: Job | None) -> None:
-    slot, options, record = snapshot.slot, deps.options.jobs, power_on.record_for_wake(snapshot, deps.settings)
-    patch_slot_records(deps.client, deps.recorder, slot, PowerOnRecord.changes(slot, record))
+    slot, options, record = snapshot.slot, deps.options.jobs, with_startup(snapshot.boot, snapshot, deps.settings)
+    patch_slot_records(deps.client, deps.recorder, slot, Records(record, snapshot.command).changes(slot))
     if finished is not None:
         deps.jobs.delete(finished)
     command = build_power_command(slot, PowerAction.ON, options.driver_image(), keep_relay_on=True)

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+    from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 _DAEMON_TOLERATIONS: Final = (
     *(TaintToleration(key, effect="NoExecute") for key in (names.TAINT_NOT_READY, names.TAINT_UNREACHABLE)),
@@ -95,7 +95,7 @@ def _may_be_stranded(pod: PodSummary) -> bool:
     return pod.state.has_kubelet_status and bool(describe_drain_toleration(pod.needs.tolerations))
 
 
-def was_forced_off(rollout: Rollout, record: ShutdownRecord) -> bool:
+def was_forced_off(rollout: Rollout, record: ShutdownProgress) -> bool:
     """Return whether the last shutdown was forced despite these pods, or the pods that they replace."""
     if rollout.owner.resource.kind != "Pod" or record.drain_forced_at is None or record.ended_at is None:
         return False

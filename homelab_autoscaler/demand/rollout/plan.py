@@ -24,12 +24,13 @@ from homelab_autoscaler.demand.rollout.detect import (
 )
 from homelab_autoscaler.demand.rollout.requests import ROLLOUT_TIMEOUT, ends_at, is_cancelled
 from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.moved_pods import owner_uid
 from homelab_autoscaler.slot.power_cut import unclaimed_since_resume
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.rollout_record import ActiveRollout, RolloutRecord, RolloutWake
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -313,13 +314,13 @@ class RolloutPlanner:
         return reason and f"is not woken, because {reason}"
 
     def _why_limited(self, machine: _Machine, rollout: Rollout) -> str:
-        shutdown = ShutdownRecord.read(machine.inputs.slot)
+        shutdown = ShutdownProgress.read(machine.inputs.slot)
         if was_forced_off(rollout, shutdown):
             return "is not woken for this pod, because it was forced off"
         if isinstance(rollout.owner, PodSummary) and machine.group.spec.wake_on_demand is None:
-            power_on = PowerOnRecord.read(machine.inputs.slot)
+            slot = machine.inputs.slot
             was_drained = owner_uid(rollout.owner) in shutdown.evicted_once
-            if was_drained or (power_on is not None and power_on.state is not PowerOnState.SHUT_DOWN):
+            if was_drained or (Boot.read(slot).since and not PowerOffCommand.read(slot).succeeded):
                 return "is not woken for this pod, because a user may have powered it off"
         if earlier := machine.record.wakes.get(rollout.key):
             if rollout.key in machine.record.postponed:

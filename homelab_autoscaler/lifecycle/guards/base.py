@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Group, Node, SlotCondition
-from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.requests import RequestInput, SourceState
 
 if TYPE_CHECKING:
@@ -22,7 +21,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.phase import Operation
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict
-    from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 
 class Alternative(Enum):
@@ -180,11 +178,6 @@ class GuardInput:
     operator: OperatorState
     claim_uid: str
     job: Job | None = None
-
-    @property
-    def power_on_record(self) -> PowerOnRecord:
-        """Who powered the machine on, including evidence that the slot does not store yet."""
-        return power_on.current_record(self.snapshot, self.settings)
 
     @property
     def request_input(self) -> RequestInput:

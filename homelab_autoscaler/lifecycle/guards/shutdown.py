@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
-from homelab_autoscaler.lifecycle import activity, events, manual_power_on, missing_kubelet, power_on
+from homelab_autoscaler.claim.transitions import is_deleted_by_user
+from homelab_autoscaler.lifecycle import activity, events, missing_kubelet
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, power_request_of
 from homelab_autoscaler.lifecycle.next_claim import describe_next_claim, find_next_request
@@ -18,7 +19,7 @@ from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, de
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.power_cut import CLAIM_WAIT
-from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.power_off_command import Failure
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _INHIBITOR_RETRY_SECONDS: Final = 300
+_RESTART_LIMIT: Final = 2
+_RESTART_PAUSE: Final = timedelta(hours=24)
 
 
 def still_requested(inputs: GuardInput) -> Blocked | None:
@@ -51,11 +54,11 @@ def pods_unread(inputs: GuardInput) -> Blocked | None:
 
 
 def kept_on(inputs: GuardInput) -> Blocked | None:
-    """A machine without an owner that was powered on manually stays on for its pool's `manualPowerOn.keepFor`."""
-    until = manual_power_on.kept_on_until(inputs.snapshot, inputs.power_on_record)
-    if until is None:
+    """A machine without an owner stays on for a while after a boot without a claim."""
+    until = inputs.snapshot.kept_on_until
+    if until is None or inputs.snapshot.is_shutdown_urgent or adoptable(inputs):
         return None
-    message = f"the machine was powered on manually, so it stays on until {format_time(until)} (manualPowerOn.keepFor)"
+    message = f"the machine was powered on manually, so it stays on until {format_time(until)}"
     return Blocked(events.POWERED_ON_MANUALLY, message, until)
 
 
@@ -79,8 +82,8 @@ def never_used(inputs: GuardInput) -> Blocked | None:
     snapshot = inputs.snapshot
     if not _is_new_slot(snapshot) or inputs.job is not None or snapshot.group is None:
         return None
-    record = inputs.power_on_record
-    if record.state is PowerOnState.BY_OWNER and record.since is not None:
+    created_at = snapshot.slot.metadata.creation_timestamp or snapshot.now
+    if snapshot.boot.is_owners and (snapshot.observation.since or created_at) > created_at:
         return None  # The owner has just powered the machine on, so it must not accept pods in the meantime.
     # The wait starts again when the operator restarts or the slot or its Group is created.
     creation_times = (obj.metadata.creation_timestamp for obj in (snapshot.slot, snapshot.group))
@@ -101,7 +104,7 @@ def undrainable_for_owner(inputs: GuardInput) -> Blocked | None:
 
 def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
     """A machine with an owner stays on unless the operator powered it on. It is drained and reclaimed instead."""
-    if inputs.power_on_record.state is not PowerOnState.BY_OWNER or not inputs.snapshot.is_running:
+    if not inputs.snapshot.boot.is_owners or not inputs.snapshot.is_running:
         return None
     message = "the machine's owner powered it on, so it stays on and is reclaimed after the drain"
     return Blocked(events.POWERED_ON_BY_OWNER, message, inputs.after(inputs.settings.retry_interval))
@@ -113,7 +116,7 @@ def kubelet_missing(inputs: GuardInput) -> Blocked | None:
     if not snapshot.must_respond_for_shutdown or snapshot.heartbeat_lost is False:
         return None
     # Cancelling also uncordons the Node, which must not happen to a kept Node that an earlier shutdown has cordoned.
-    must_abort = snapshot.heartbeat_lost and snapshot.shutdown_record.in_progress
+    must_abort = snapshot.heartbeat_lost and snapshot.shutdown_progress.in_progress
     reason, message = missing_kubelet.describe(snapshot)
     if snapshot.has_owner:
         message = "the machine has an owner, so it is powered off only if its kubelet sends a heartbeat"
@@ -128,7 +131,8 @@ def recovering(inputs: GuardInput) -> Blocked | None:
     resumed_at = None if snapshot.keep_off else snapshot.unclaimed_since_resume
     if not (is_recovering or resumed_at):
         return None
-    if power_on.is_power_off_demanded(snapshot):
+    is_deleted = snapshot.owning_claim is not None and is_deleted_by_user(snapshot.owning_claim)
+    if is_deleted or snapshot.has_kill_switch_on or snapshot.is_forced or snapshot.is_tested_off:
         return None
     if resumed_at is not None:
         # The sources cannot ask during a freeze or while the operator is down.
@@ -151,16 +155,14 @@ def _boot_end(inputs: GuardInput, resumed_at: datetime) -> datetime:
     return min(since + remaining, resumed_at + timeout)
 
 
-def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:
-    """A claim that fails to become ready never powers off a machine that the operator did not power on."""
-    claim_name = manual_power_on.failed_claim_name(inputs.snapshot, inputs.power_on_record)
-    if not claim_name:
+def unseen_boot(inputs: GuardInput) -> Blocked | None:
+    """A machine stays on if a person has powered it on, and it has not responded since."""
+    snapshot = inputs.snapshot
+    if not snapshot.boot.is_unseen or snapshot.is_running or snapshot.is_shutdown_urgent:
         return None
-    name = inputs.snapshot.slot.name
     message = (
-        f"claim {claim_name} failed, but machine {name} stays on because the operator did not power it on. Fix the "
-        f"cause, then run `homelab-autoscaler claim {name}`. To power it off, run `homelab-autoscaler unclaim {name} "
-        "--force`"
+        "the machine was already on before its startup, but does not respond. It may be hung, or running another "
+        f"system. To power it off, run `homelab-autoscaler unclaim {snapshot.slot.name} --force`"
     )
     return Blocked("LeftRunning", message, effect=Effect.CANCEL, condition_type=SlotCondition.NEEDS_HUMAN)
 
@@ -226,7 +228,7 @@ def unreachable_after_use(inputs: GuardInput) -> Blocked | None:
     if not inputs.snapshot.is_unreachable_after_use:
         return None
     message = "the machine was in use before it stopped responding, so it gets no power-off"
-    effect = Effect.CANCEL if inputs.snapshot.shutdown_record.in_progress else Effect.DELAY
+    effect = Effect.CANCEL if inputs.snapshot.shutdown_progress.in_progress else Effect.DELAY
     return Blocked(missing_kubelet.REASON, message, inputs.after(inputs.settings.retry_interval), effect)
 
 
@@ -256,23 +258,23 @@ def activity_unchecked(inputs: GuardInput) -> Blocked | None:
 
 def retry_backoff(inputs: GuardInput) -> Blocked | None:
     """Wait before repeating a Job that changed nothing. A request can take the machine back in the meantime."""
-    snapshot, record = inputs.snapshot, inputs.snapshot.shutdown_record
-    refused_at = snapshot.take_back.refused_at
+    snapshot, record = inputs.snapshot, inputs.snapshot.command
+    refused_at = snapshot.command.refused_at
     if refused_at is None or not snapshot.is_running:
         return None
     until = refused_at + timedelta(seconds=_retry_delay(snapshot, inputs.settings))
-    message = f"the shutdown is retried after {format_time(until)} ({record.last_error or 'its Job did not run'})"
+    message = f"the shutdown is retried after {format_time(until)} ({record.error or 'its Job did not run'})"
     return Blocked("ShutdownRefused", message, until) if refused_at <= snapshot.now < until else None
 
 
 def _retry_delay(snapshot: SlotSnapshot, settings: Settings) -> float:
-    record = snapshot.shutdown_record
+    record = snapshot.shutdown_progress
     if snapshot.overrides_use:
         is_override_new = any(
             _was_created_without_override(job) for job in snapshot.jobs if job.name == record.job_name
         )
         return 0 if is_override_new else settings.power_off_wait
-    if not record.inhibited:
+    if snapshot.command.failure is not Failure.INHIBITED:
         return settings.power_off_wait
     # After an answer, the activity check decides when to try again.
     return 0 if snapshot.take_back.was_checked_since_refusal else _INHIBITOR_RETRY_SECONDS
@@ -283,9 +285,24 @@ def _was_created_without_override(job: Job) -> bool:
     return has_check_container(job) if request is None else not request.overrides_use
 
 
+def keeps_restarting(inputs: GuardInput) -> Blocked | None:
+    """Pause the shutdowns of a machine that has booted directly after each of its last two."""
+    snapshot, boot = inputs.snapshot, inputs.snapshot.boot
+    until = boot.since + _RESTART_PAUSE if boot.since and boot.immediate_restarts >= _RESTART_LIMIT else snapshot.now
+    if snapshot.now >= until or snapshot.is_shutdown_urgent:
+        return None
+    message = (
+        f"the machine came back on directly after its last shutdowns, so it stays on until {format_time(until)}. Check "
+        "its Wake-on-LAN and power restore settings. To power it off, run "
+        f"`homelab-autoscaler unclaim {snapshot.slot.name} --force`"
+    )
+    condition = SlotCondition.POWERS_ON_BY_ITSELF
+    return Blocked("ReturnsAfterShutdown", message, until, Effect.CANCEL, condition, warning=condition)
+
+
 def flapping(inputs: GuardInput) -> Blocked | None:
     """Pause a slot that was shut down too often within the flapping window."""
-    record = inputs.snapshot.shutdown_record
+    record = inputs.snapshot.shutdown_progress
     until = record.flapping_until(inputs.snapshot.now, inputs.settings)
     if until is None or _has_begun(inputs):
         return None
@@ -300,7 +317,7 @@ def flapping(inputs: GuardInput) -> Blocked | None:
 
 def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
     """Pause after too many shutdown Jobs in a row have left the machine on."""
-    slot, last_error = inputs.snapshot.slot, inputs.snapshot.shutdown_record.last_error
+    slot, last_error = inputs.snapshot.slot, inputs.snapshot.command.error
     attempt_or_retry_at = next_shutdown_attempt(inputs.snapshot, inputs.settings)
     if isinstance(attempt_or_retry_at, int):
         return None  # An attempt is left.

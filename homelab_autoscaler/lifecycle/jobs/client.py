@@ -29,7 +29,7 @@ from homelab_autoscaler.runtime import (
 )
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, is_requested_by, job_slot_name
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -326,7 +326,7 @@ def list_slot_jobs(client: Client, slot: Node, known_names: Iterable[str]) -> li
 
 
 def recorded_job_names(slot: Node, claims: Iterable[NodeClaim]) -> list[str]:
-    """Return the Job names in the slot's shutdown record and on claims that are active or still have the finalizer."""
+    """Return the Job names in the slot's progress record and on claims that are active or still have the finalizer."""
     relevant = [claim for claim in claims if claim.holds_machine]
     from_claims = [name for claim in relevant for name in (claim.status.job_name, claim.status.shutdown_job_name)]
-    return [name for name in (*from_claims, ShutdownRecord.read(slot).job_name) if name]
+    return [name for name in (*from_claims, ShutdownProgress.read(slot).job_name) if name]

@@ -43,7 +43,7 @@ from homelab_autoscaler.power.request import (
     PowerRequest,
 )
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
@@ -113,7 +113,8 @@ def build_power_command(slot: Node, action: PowerAction, image: str, *, keep_rel
         resources=_DRIVER_RESOURCES,
     )
     steps = [_with_last_address(step, slot) for step in driver_steps(spec.power, action)]
-    if action is PowerAction.ON and uses_wake_on_lan(slot) and ShutdownRecord.read(slot).old_boot_may_run:
+    last = PowerOffCommand.read(slot)
+    if action is PowerAction.ON and uses_wake_on_lan(slot) and last.is_stopping and not last.last_heartbeat:
         # A probe can mistake a network outage for a boot. Only a resume needs one, because it keeps the boot ID.
         probing: JsonObject = {} if spec.power.sleep else {"lastAddress": ""}
         steps = [replace(step, settings={**step.settings, **probing, SHUTTING_DOWN: True}) for step in steps]

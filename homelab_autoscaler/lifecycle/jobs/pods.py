@@ -418,9 +418,9 @@ class DriverExit:
         return self.result.power_state if self.code == ExitCode.DONE else None
 
     @property
-    def was_already_on(self) -> bool:
-        """Whether a power-on sent no command, because the device was already on."""
-        return self.code == ExitCode.DONE and self.result.already_on
+    def changed_nothing(self) -> bool:
+        """Whether the driver succeeded without a command, because the device already had the requested state."""
+        return self.code == ExitCode.DONE and self.result.unchanged
 
     @property
     def unreachable(self) -> bool:

@@ -25,7 +25,7 @@ from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import patch_metadata
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
-    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+    from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 log = structlog.get_logger(__name__)
 
@@ -63,7 +63,7 @@ def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
     if job is None:
         return
 
-    def store(record: ShutdownRecord) -> None:
+    def store(record: ShutdownProgress) -> None:
         patch_metadata(deps.client, uncached.slot, {"annotations": record.to_annotation()})
 
     is_shutdown = job_type(job) == names.JOB_TYPE_SHUTDOWN
@@ -114,9 +114,7 @@ def _roll_back(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
     if claim is not None and claim.wants_machine and is_requested_by(job, claim.uid):
         deps.claim_status.reset_startup(claim, f"Job {job.name} was stopped before it ran")
     job_id = identify_job(job)
-    if job_id is not None and (
-        annotations := pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
-    ):
+    if job_id is not None and (annotations := cancel_startup(snapshot.slot, job_id.requester_uid)):
         deps.locks.release_and_annotate(snapshot.slot, annotations)
 
 

@@ -130,9 +130,9 @@ def _track(
 
 def _boot_of(old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode) -> str:
     """Identify the current boot. A machine that sleeps keeps its boot ID, so each startup Job also begins a boot."""
-    prefix, power_on = f"{node.status.node_info.boot_id[:36]}/", snapshot.power_on_record
-    if power_on and power_on.since and power_on.startup_claim_uid:
-        return prefix + format_time(power_on.since)
+    prefix, claim = f"{node.status.node_info.boot_id[:36]}/", snapshot.live_claim
+    if claim and claim.status.power_requested_at:
+        return prefix + format_time(claim.status.power_requested_at)
     return old.boot if old.boot.startswith(prefix) else prefix
 
 

@@ -22,6 +22,7 @@ from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError
 from homelab_autoscaler.slot.local_storage import LocalStorage, StorageReason
+from homelab_autoscaler.slot.power_off_command import Outcome
 from homelab_autoscaler.slot.remembered_node import is_restricted_label
 
 if TYPE_CHECKING:
@@ -71,8 +72,8 @@ class NodeRetention:
         """Return whether the Node may be deleted, given that its machine is off. Call this before every deletion."""
         if snapshot.is_foreign_node or _configured_reason(snapshot) is not None:
             return False
-        if snapshot.power_on_record is not None and snapshot.power_on_record.reclaimed_boot_id:
-            return False  # The owner may have suspended the machine. The cordon keeps pods away when it resumes.
+        if snapshot.boot.is_owners or snapshot.command.outcome is Outcome.ALREADY_OFF:
+            return False  # A user may have suspended the machine. A running kubelet never registers again.
         if _policy(snapshot) is NodeObjects.DELETE:
             return True
         return _stored_finding(snapshot.slot) is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
@@ -84,7 +85,7 @@ class NodeRetention:
         """
         stored = finding = _stored_finding(snapshot.slot)
         node = snapshot.node
-        if node is not None and not snapshot.is_foreign_node and not snapshot.shutdown_record.in_progress:
+        if node is not None and not snapshot.is_foreign_node and not snapshot.shutdown_progress.in_progress:
             if snapshot.power is PowerState.ON:
                 current = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
                 stored = finding = current if _replaces(current, stored, snapshot) else stored

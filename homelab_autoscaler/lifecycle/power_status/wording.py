@@ -16,12 +16,12 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.phase.observation import Heartbeat
+from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 _MAX_MESSAGE_LENGTH: Final = 256
 """The maximum number of characters quoted from a kubelet's message."""
@@ -160,10 +160,11 @@ def stable_message(message: str, previous: str) -> str:
     return previous if _NUMBERS_WITH_UNITS.sub("#", message) == _NUMBERS_WITH_UNITS.sub("#", previous) else message
 
 
-def describe_unconfirmed_shutdown(record: ShutdownRecord) -> str:
+def describe_unconfirmed_shutdown(command: PowerOffCommand) -> str:
     """Return a message that the machine may still be on because its shutdown Jobs failed or could not reach it."""
-    summary = "the shutdown Job could not reach the machine" if record.unreachable else "every shutdown Job failed"
-    detail = f" ({record.last_error})" if record.last_error else ""
+    is_unreachable = command.failure is Failure.UNREACHABLE
+    summary = "the shutdown Job could not reach the machine" if is_unreachable else "every shutdown Job failed"
+    detail = f" ({command.error})" if command.error else ""
     return f"{summary}{detail}, so the machine may still be on"
 
 
@@ -185,7 +186,7 @@ def _is_known_off(snapshot: SlotSnapshot) -> bool:
     """Return whether a successful shutdown Job or, on an unclaimed slot, the last claim shows the machine is off."""
     if snapshot.shutdown_succeeded_since_boot:
         return True
-    may_be_on = snapshot.activity.recently_used or snapshot.shutdown_record.last_error
+    may_be_on = snapshot.activity.recently_used or snapshot.command.error
     return snapshot.owning_claim is None and not may_be_on and last_claim_powered_off(snapshot.slot)
 
 

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import EventRecorder
     from homelab_autoscaler.settings import Settings
-    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+    from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 _PODS_NOT_EVICTED: Final = "PodsNotEvicted"
 _MAX_LISTED: Final = 3
@@ -92,7 +92,7 @@ class ShutdownDrainer:
 
     def remaining_work(self, snapshot: SlotSnapshot) -> str:
         """Return what the drain still has to do, or "" if the machine may be powered off. Writes nothing."""
-        if snapshot.shutdown_record.drain_forced_at is not None:
+        if snapshot.shutdown_progress.drain_forced_at is not None:
             return ""
         is_schedulable = snapshot.node is not None and not is_unschedulable(snapshot.node)
         if is_schedulable and snapshot.now < drain_deadline(snapshot):
@@ -118,8 +118,8 @@ class ShutdownDrainer:
             self._nodes.try_cordon(snapshot.node, cordon_patch(snapshot.node, "drain"))
 
     def is_force_due(self, snapshot: SlotSnapshot) -> bool:
-        """Return whether the drain must be forced now. The caller records that in `ShutdownRecord.drain_forced_at`."""
-        if snapshot.shutdown_record.drain_forced_at is not None or snapshot.now < drain_deadline(snapshot):
+        """Return whether the drain must be forced now. The caller then sets `ShutdownProgress.drain_forced_at`."""
+        if snapshot.shutdown_progress.drain_forced_at is not None or snapshot.now < drain_deadline(snapshot):
             return False
         pods, list_error = self._list_pods(snapshot)
         if not list_error and not pods_to_wait_for(snapshot, pods):
@@ -129,7 +129,7 @@ class ShutdownDrainer:
     def step(
         self,
         snapshot: SlotSnapshot,
-        store: Callable[[ShutdownRecord], object],
+        store: Callable[[ShutdownProgress], object],
         *,
         already_reported: bool = False,
         find_objection: Callable[[], DrainWait | None] = lambda: None,
@@ -137,8 +137,8 @@ class ShutdownDrainer:
         """Cordon the Node and evict its pods. Return None once the drain is finished.
 
         Args:
-            snapshot: The slot's snapshot, with the latest shutdown record.
-            store: Writes a changed shutdown record.
+            snapshot: The slot's snapshot, with the latest progress record.
+            store: Writes a changed progress record.
             already_reported: An earlier step finished the drain and has reported the pods that remained.
             find_objection: Called after the cordon and before any eviction. If it returns a wait, no pod is evicted.
 
@@ -155,7 +155,7 @@ class ShutdownDrainer:
         if any(not pod.deleting for pod in pods) and (objection := find_objection()) is not None:
             return objection
         errors = [error for error in (cordon_error, list_error) if error]
-        record, evicted_once = snapshot.shutdown_record, find_evicted_once(snapshot, pods, started_at)
+        record, evicted_once = snapshot.shutdown_progress, find_evicted_once(snapshot, pods, started_at)
         if evicted_once != record.evicted_once:
             store(replace(record, evicted_once=evicted_once))
         replacements = find_replacements(pods, evicted_once)
@@ -205,7 +205,7 @@ class ShutdownDrainer:
         if snapshot.now < deadline:
             requeue_at = min(requeue_at, deadline)
             forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
-            ending = "leaves the machine to its owner" if snapshot.is_recorded_as_owners else "powers off the machine"
+            ending = "leaves the machine to its owner" if snapshot.boot.is_owners else "powers off the machine"
             action = (
                 f"the operator tries to delete the remaining pods and {ending}{describe_force_limit(snapshot)}"
                 if forces

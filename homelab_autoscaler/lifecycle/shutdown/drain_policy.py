@@ -17,7 +17,7 @@ from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
 from homelab_autoscaler.lifecycle.slot_objects import is_on_demand_outside_windows
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.moved_pods import owner_uid
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration, parse_tolerations
 
 if TYPE_CHECKING:
@@ -35,10 +35,10 @@ _MAX_EVICTED_ONCE: Final = 500
 def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
     """Return when the drain for the owning claim, or for the unclaimed slot, began. None if it has not.
 
-    The slot's shutdown record is authoritative. If it has no start, the time of the Node's draining taint is used. A
+    The slot's progress record is authoritative. If it has no start, the time of the Node's draining taint is used. A
     paused drain counts as not begun, and so does a start in the future.
     """
-    record = ShutdownRecord.read(snapshot.slot)
+    record = ShutdownProgress.read(snapshot.slot)
     claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
     if record.claim_uid != claim_uid or record.drain_paused:
         return None
@@ -57,7 +57,7 @@ def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
     requested = snapshot.owning_claim.spec.drain_timeout if snapshot.owning_claim else None
     if current_drain_start(snapshot) is None:
         return requested
-    recorded = snapshot.shutdown_record.drain_timeout  # None if the drain is using the pool's timeout.
+    recorded = snapshot.shutdown_progress.drain_timeout  # None if the drain is using the pool's timeout.
     if requested is None:
         return recorded
     in_effect = recorded
@@ -109,14 +109,16 @@ def is_ignored_replacement(snapshot: SlotSnapshot, pod: Pod) -> bool:
     started_at = current_drain_start(snapshot) if is_cancelled_if_stuck(snapshot) else None
     if started_at is None or not is_ignored(pod, snapshot.group):
         return False
-    return pod.was_scheduled_after(started_at) or bool(find_replacements([pod], snapshot.shutdown_record.evicted_once))
+    return pod.was_scheduled_after(started_at) or bool(
+        find_replacements([pod], snapshot.shutdown_progress.evicted_once)
+    )
 
 
 def find_evicted_once(snapshot: SlotSnapshot, pods: Sequence[Pod], started_at: datetime) -> tuple[str, ...]:
-    """Return `ShutdownRecord.evicted_once` with the pods that tolerate the drain, or have arrived during it."""
+    """Return `ShutdownProgress.evicted_once` with the pods that tolerate the drain, or have arrived during it."""
     # A pod that has arrived on a schedulable Node does not show that its replacement would.
     is_cordoned = snapshot.node is not None and is_unschedulable(snapshot.node)
-    known = snapshot.shutdown_record.evicted_once if is_cordoned or not snapshot.needs_drain else ()
+    known = snapshot.shutdown_progress.evicted_once if is_cordoned or not snapshot.needs_drain else ()
     uids = dict.fromkeys(known)
     for pod in pods:
         may_return = drain_toleration(pod) or (is_cordoned and _is_created_since(pod, started_at))
@@ -183,7 +185,7 @@ def skips_waits(snapshot: SlotSnapshot) -> bool:
 def shed_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
     """Return the pool's `ups.drainTimeout` while it is shedding, unless the machine is drained for its owner."""
     cut = snapshot.power_cut
-    is_shedding = cut is not None and cut.state is UpsState.SHEDDING and not snapshot.is_recorded_as_owners
+    is_shedding = cut is not None and cut.state is UpsState.SHEDDING and not snapshot.boot.is_owners
     return cut.drain_timeout if cut and is_shedding else None
 
 

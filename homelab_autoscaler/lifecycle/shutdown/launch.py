@@ -6,7 +6,7 @@ first callback again. All progress is stored on API objects, so any process can 
 annotations hold most of it:
 
 - The sequence number is a counter that is part of the Job's name. Each new shutdown increments it.
-- The shutdown record (see `record.py`) has the current Job's name, the drain's start and the attempts so far.
+- The progress record (see `record.py`) has the current Job's name, the drain's start and the attempts so far.
 
 See docs/design/crash-safety.md.
 """
@@ -20,8 +20,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle import activity, boot, events, power_on
+from homelab_autoscaler.lifecycle import activity, events
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
+from homelab_autoscaler.lifecycle.boot import Records, node_marker
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
@@ -35,10 +36,10 @@ from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ApiError
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -83,7 +84,7 @@ def lock_slot(ctx: TransitionContext) -> None:
     can be detected.
     """
     snapshot = ctx.snapshot
-    record = snapshot.shutdown_record
+    record = snapshot.shutdown_progress
     drain_start = current_drain_start(snapshot)
     annotations: dict[str, str | None] = {}
     if not can_reuse_sequence(snapshot):
@@ -97,20 +98,22 @@ def lock_slot(ctx: TransitionContext) -> None:
     if drain_start is None and snapshot.needs_drain:
         drain_start = snapshot.now.replace(microsecond=0)
     record = record.with_drain(drain_start, claim_drain_timeout(snapshot))
-    if annotations or record != snapshot.shutdown_record:
+    if annotations or record != snapshot.shutdown_progress:
         annotations |= record.to_annotation()
-    power_on_record = power_on.current_record(snapshot, ctx.deps.settings)
-    if power_on_record.state is not PowerOnState.BY_OWNER:  # No power command follows the drain for an owner.
-        annotations |= PowerOnRecord.changes(ctx.slot, boot.with_current_boot(power_on_record, snapshot))
+    # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
+    command = replace(snapshot.command, refused_at=None, node_before=node_marker(snapshot.node, "True", "Unknown"))
+    if record.claim_uid != snapshot.shutdown_progress.claim_uid:
+        command = replace(command, error="", failure=None)
+    annotations |= Records(snapshot.boot, command).changes(ctx.slot) | PowerOffCommand.changes(ctx.slot, command)
     _acquire_lock(ctx, annotations)
 
 
 def lock_slot_for_job(ctx: TransitionContext) -> None:
-    """Acquire the lock for a suspended Job, and add the Job to the shutdown record if it is missing there."""
+    """Acquire the lock for a suspended Job, and add the Job to the progress record if it is missing there."""
     snapshot = ctx.snapshot
     name = ctx.require_job().name
     annotations: dict[str, str | None] = {}
-    if snapshot.shutdown_record.job_name != name:
+    if snapshot.shutdown_progress.job_name != name:
         record = _started_record(ctx, name).with_drain(current_drain_start(snapshot), claim_drain_timeout(snapshot))
         annotations |= record.to_annotation()
     _acquire_lock(ctx, annotations)
@@ -124,7 +127,7 @@ def cordon_and_drain_node(ctx: TransitionContext) -> None:
 
 def wait_for_volumes(ctx: TransitionContext) -> None:
     """Wait until the Node's volumes are detached."""
-    record = ShutdownRecord.read(ctx.slot)
+    record = ShutdownProgress.read(ctx.slot)
     wait = ctx.deps.drainer.wait_for_volumes(ctx.snapshot, record.volume_wait_started_at)
     _requeue_if_waiting(ctx, wait)
 
@@ -136,7 +139,7 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
     fail the uncached check in `unsuspend_job`.
     """
     deps, snapshot = ctx.deps, ctx.snapshot
-    record = ShutdownRecord.read(ctx.slot)
+    record = ShutdownProgress.read(ctx.slot)
     uncached = deps.uncached_snapshots.read(*snapshot.key)
     if uncached is None or not deps.drainer.remaining_work(uncached):
         return
@@ -176,7 +179,7 @@ def create_suspended_job(ctx: TransitionContext) -> None:
 
 
 def count_attempt(ctx: TransitionContext) -> None:
-    """Count the Job as a shutdown attempt: on the claim, or in the shutdown record if there is no claim.
+    """Count the Job as a shutdown attempt: on the claim, or in the progress record if there is no claim.
 
     This happens before the Job can run, so that it is assumed to have run if it later disappears.
     """
@@ -196,8 +199,8 @@ def count_attempt(ctx: TransitionContext) -> None:
 
 
 def _count_attempt_on_slot(ctx: TransitionContext, job_name: str, attempt: int) -> None:
-    """Store the attempt in the shutdown record, unless the record is for another Job or has already counted it."""
-    record = ShutdownRecord.read(ctx.slot)
+    """Store the attempt in the progress record, unless the record is for another Job or has already counted it."""
+    record = ShutdownProgress.read(ctx.slot)
     if record.job_name == job_name and record.last_attempt_job_name != job_name:
         _write_record(ctx, record.with_attempt(ctx.snapshot.now, attempt))
 
@@ -234,7 +237,7 @@ def _run_drain_step(ctx: TransitionContext, snapshot: SlotSnapshot) -> None:
 
 def _advance_drain(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait | None:
     """Run one drain step. The decision to force the drain is recorded first, so that later checks agree with it."""
-    drainer, record = ctx.deps.drainer, ShutdownRecord.read(ctx.slot)
+    drainer, record = ctx.deps.drainer, ShutdownProgress.read(ctx.slot)
     if drainer.is_force_due(replace(snapshot, slot=ctx.slot)):
         _write_record(ctx, replace(record, drain_forced_at=snapshot.now.replace(microsecond=0)))
     # The step that finishes the drain reports any pods that remain, and the wait for volumes begins after it. Steps
@@ -261,10 +264,10 @@ def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
     """Raise `RequeueError` if the drain has to wait."""
     if wait is None:
         return
-    record = ShutdownRecord.read(ctx.slot)
+    record = ShutdownProgress.read(ctx.slot)
     if wait.volume_wait_started_at is not None and wait.volume_wait_started_at != record.volume_wait_started_at:
         # Record when the wait for volumes began, so that a restart does not extend it.
-        _write_record(ctx, record.with_detach_start(wait.volume_wait_started_at))
+        _write_record(ctx, replace(record, volume_wait_started_at=wait.volume_wait_started_at))
     raise RequeueError(wait.requeue_at, *wait.conditions)
 
 
@@ -273,22 +276,22 @@ def _requester_uid(ctx: TransitionContext) -> str:
     return (ctx.claim or ctx.slot).uid
 
 
-def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownRecord:
-    """Return the slot's shutdown record with a new shutdown started for this Job."""
+def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownProgress:
+    """Return the slot's progress record with a new shutdown started for this Job."""
     # Repeated power cuts are not flapping, so shedding restarts the count.
     window = timedelta(seconds=0 if ctx.snapshot.is_shed else ctx.deps.settings.flapping_window)
-    record = ctx.snapshot.shutdown_record.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
+    record = ctx.snapshot.shutdown_progress.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
     evicted_once = record.evicted_once if current_drain_start(ctx.snapshot) else ()  # A retry continues the drain.
-    return replace(record, earlier_sent_at=ctx.snapshot.take_back.maybe_sent_at, evicted_once=evicted_once)
+    return replace(record, evicted_once=evicted_once)
 
 
 def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str | None]) -> None:
     """Lock the slot, write the annotations and add the operator's finalizer in one patch. Update `ctx.slot`."""
-    finalizers = pending_shutdown.with_finalizer(ctx.slot)
+    finalizers = with_finalizer(ctx.slot)
     ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations, finalizers=finalizers)
 
 
-def _write_record(ctx: TransitionContext, record: ShutdownRecord) -> None:
+def _write_record(ctx: TransitionContext, record: ShutdownProgress) -> None:
     """Write the record through `acquire`, which updates the slot lock and other annotations in one patch."""
     annotations = record.to_annotation()
     ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations)

@@ -14,22 +14,21 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.driver_catalog import reports_state
 from homelab_api.meta import format_duration
-from homelab_autoscaler.lifecycle import activity, boot, events, power_on
+from homelab_autoscaler.lifecycle import activity, events
+from homelab_autoscaler.lifecycle.boot import Records, node_marker
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
+from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.runtime import NotFoundError, get_or_none
-from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.activity_record import ActivityRecord
-from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.lock import LockKind, read_lock
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.power_off_command import Failure, Outcome, PowerOffCommand
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -71,14 +70,15 @@ def check_finished_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> 
     deps.power_status.record_once(snapshot, job)
     failure = job.condition("Failed")
     timed_out = failure is not None and failure.reason == "DeadlineExceeded"
+    is_inhibited = run_status is RunStatus.NEVER_RAN and deps.pods.exited_with(job, ExitCode.INHIBITED)
+    cause = Failure.UNREACHABLE if deps.pods.exited_with(job, ExitCode.UNREACHABLE) else None
     return OperationEnd(
         EndEvent.JOB_TIMEOUT if timed_out else EndEvent.JOB_FAILED,
         job.name,
         events.SHUTDOWN_JOB_TIMEOUT if timed_out else events.SHUTDOWN_JOB_FAILED,
         deps.pods.failure_message(job, failure.message if failure else "", run_status),
         never_ran=run_status is RunStatus.NEVER_RAN,
-        unreachable=deps.pods.exited_with(job, ExitCode.UNREACHABLE),
-        inhibited=run_status is RunStatus.NEVER_RAN and deps.pods.exited_with(job, ExitCode.INHIBITED),
+        failure=Failure.INHIBITED if is_inhibited else cause,
         last_error=deps.pods.driver_error(job) or deps.pods.last_problem(job),
     )
 
@@ -123,41 +123,27 @@ def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> Opera
 
 
 def unlock_and_record_result(ctx: TransitionContext) -> None:
-    """Release the lock and, in the same patch, record the result and update the pending shutdown.
-
-    The same finished Job can be seen again after the next startup. It must then not mark the pending shutdown of that
-    startup as completed, because the machine is on again.
-    """
-    end = ctx.end
-    slot = latest_slot(ctx.deps.locks, ctx.snapshot)
-    job = next(entry for entry in ctx.snapshot.jobs if entry.name == end.job_name)
-    lock = read_lock(slot)
-    record = ShutdownRecord.read(slot)
-    locked_for_other_operation = lock is not None and lock.kind != LockKind.SCALE_DOWN
-    other_shutdown_in_progress = record.in_progress and record.job_name != job.name
-    if locked_for_other_operation or other_shutdown_in_progress:
-        return  # A later operation has begun.
-    ended_at = job_ended_at(job) or ctx.snapshot.now
-    renewed_at = _renewal_at_confirmed_power_off(ctx, job) if end.event is EndEvent.JOB_COMPLETED else ""
-    annotations: dict[str, str | None] = {}
-    if record.in_progress:
-        ended_record = _with_unconfirmed_boot(ctx, record).ended(
-            ended_at,
-            sent_no_command=end.never_ran,
-            unreachable=end.unreachable,
-            inhibited=end.inhibited,
-            last_error=end.last_error,
-        )
-        if end.event is EndEvent.JOB_COMPLETED:
-            ended_record = _with_ended_boot(ctx, ended_record, renewed_at)
-        if ended_record.old_boot_may_run and not (slot.spec.power and slot.spec.power.sleep):
-            renewed_at = ""  # The next heartbeat may be part of a slow shutdown, and would not prove a wake.
-        annotations |= ended_record.to_annotation() | _activity_changes(ctx, slot, job)
-    if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
-        annotations |= pending_shutdown.completed_annotation(slot, ended_at)
-        renewed_at = renewed_at if power_on.detects_wake(ctx.snapshot) else ""
-        shut_down = power_on.record_after_shutdown(PowerOnRecord.read(slot), ctx.snapshot, renewed_at)
-        annotations |= PowerOnRecord.changes(slot, shut_down)
+    """Release the lock and, in the same patch, record the Job's result, unless that has already happened."""
+    end, slot = ctx.end, latest_slot(ctx.deps.locks, ctx.snapshot)
+    node = get_or_none(ctx.deps.client, CoreNode, ctx.snapshot.node_name, namespace=None)
+    snapshot, lock = replace(ctx.snapshot, slot=slot, node=node), read_lock(slot)
+    job = snapshot.unrecorded_shutdown_job
+    if job is None or job.name != end.job_name or (lock is not None and lock.kind != LockKind.SCALE_DOWN):
+        return
+    result, ended_at = ctx.deps.pods.driver_exit(job), min(job_ended_at(job) or snapshot.now, snapshot.now)
+    if job.succeeded:
+        # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
+        outcome = Outcome.ALREADY_OFF if result and result.changed_nothing and not job.status.failed else Outcome.SENT
+    else:
+        outcome = Outcome.NOT_SENT if end.never_ran else Outcome.UNKNOWN
+    boot, command = snapshot.boot, snapshot.command.after_job(outcome, ended_at, end.last_error, end.failure)
+    boot = boot.without_pending_shutdown() if job.succeeded else boot
+    if snapshot.is_running and min(boot.since or ended_at, snapshot.observation.since or ended_at) > ended_at:
+        command = snapshot.command  # The Job was for an earlier boot.
+    elif job.succeeded:
+        boot, command = replace(boot, manual=False, has_owner=False), _with_evidence(ctx, snapshot, command, result)
+    progress = replace(snapshot.shutdown_progress, job_name=job.name).ended(ended_at, outcome, end.failure)
+    annotations = Records(boot, command).changes(slot) | progress.to_annotation() | _activity_changes(ctx, slot, job)
     ctx.deps.locks.release_and_annotate(slot, annotations)
 
 
@@ -173,34 +159,32 @@ def _activity_changes(ctx: TransitionContext, slot: Node, job: Job) -> dict[str,
     return ActivityRecord.changes(slot, record)
 
 
-def _renewal_at_confirmed_power_off(ctx: TransitionContext, job: Job) -> str:
-    """Return the last renewal time of the kubelet's Lease if the power device reported that it is off, otherwise ""."""
-    result = ctx.deps.pods.driver_exit(job)
-    if result is None or result.reported_power is not PowerAction.OFF:
-        return ""
-    renewed_at = ctx.deps.heartbeats.last_renewal(ctx.snapshot.node_name)
-    return renewed_at.isoformat() if renewed_at else ""
-
-
-def _with_ended_boot(ctx: TransitionContext, record: ShutdownRecord, renewed_at: str) -> ShutdownRecord:
-    """Add the Node's status if a startup may follow at once, and the Node shows neither the power-off nor a boot."""
-    snapshot, power = ctx.snapshot, ctx.slot.spec.power
+def _with_evidence(
+    ctx: TransitionContext, snapshot: SlotSnapshot, command: PowerOffCommand, result: DriverExit | None
+) -> PowerOffCommand:
+    """Add what the kubelet had last reported when the Job succeeded, and whether a startup may follow at once."""
+    slot, node, power = snapshot.slot, snapshot.node, snapshot.slot.spec.power
+    if node is None:
+        return command
     steps = [(name, spec) for path, name, spec in (power.drivers() if power else ()) if ".startup." not in path]
     # SSH and Talos only see that the machine no longer responds. It may still be shutting down and miss a power-on.
-    is_confirmed = renewed_at and steps and reports_state(*steps[-1])
+    is_confirmed = result and result.reported_power is PowerAction.OFF and steps and reports_state(*steps[-1])
+    renewed_at = ctx.deps.heartbeats.last_renewal(node.name) if is_confirmed else None
     # Only Wake-on-LAN repeats its command until such a machine is off.
-    repeats_until_off = uses_wake_on_lan(ctx.slot) and ctx.slot.spec.startup_timeout > snapshot.power_off_wait
-    if not (is_confirmed or repeats_until_off) or snapshot.power_on_record is None:
-        return record
-    node = get_or_none(ctx.deps.client, CoreNode, snapshot.node_name, namespace=None)
-    if node is None or node.status_unknown or boot.has_come_on(replace(snapshot, node=node), snapshot.power_on_record):
-        return record
-    return record.with_power_off(node, renewed_at if is_confirmed else "")
+    repeats_until_off = uses_wake_on_lan(slot) and slot.spec.startup_timeout > snapshot.power_off_wait
+    # A change to Ready=True since the command is already the return, so it must not replace the stored marker.
+    marker = node_marker(node, "False") or command.node_before or node_marker(node, "True", "Unknown")
+    return replace(
+        command,
+        node_before=marker if renewed_at or slot.may_suspend else command.node_before,
+        last_heartbeat=renewed_at.isoformat() if renewed_at else "",
+        is_stopping=bool(renewed_at or repeats_until_off) and not node.status_unknown,
+    )
 
 
 def report_failure(ctx: TransitionContext) -> None:
     """Publish an event. The decision table requests another attempt if the machine stays on."""
-    if ctx.end.inhibited:
+    if ctx.end.failure is Failure.INHIBITED:
         ctx.deps.recorder.event(ctx.slot, "Normal", events.SCALE_DOWN_DEFERRED, ctx.end.message)
     else:
         ctx.deps.recorder.event(ctx.slot, "Warning", ctx.end.reason, ctx.end.message)
@@ -210,26 +194,22 @@ def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
     """Record that the Job's result is unknown. The shutdown stays pending, and the settle time begins."""
     deps, end = ctx.deps, ctx.end
     slot = latest_slot(deps.locks, ctx.snapshot)
-    record = ShutdownRecord.read(slot)
+    record = ShutdownProgress.read(slot)
     if not record.in_progress or record.job_name != end.job_name:
         return
-    ended_record = _with_unconfirmed_boot(ctx, record).ended(ctx.snapshot.now, job_lost_reason=end.reason)
     # The Job began only because the machine was idle or its use was overridden.
     end_of_use = {} if end.never_ran else ActivityRecord.changes(slot, None)
-    deps.locks.release_and_annotate(slot, {**ended_record.to_annotation(), **end_of_use})
+    deps.locks.release_and_annotate(slot, lost_job_changes(replace(ctx.snapshot, slot=slot), end.message) | end_of_use)
     settle = format_duration(timedelta(seconds=deps.settings.power_off_wait))
     message = f"{end.message}. If the machine is still on after {settle}, the shutdown is retried"
     deps.recorder.event(ctx.claim or slot, "Warning", end.reason, message)
 
 
-def _with_unconfirmed_boot(ctx: TransitionContext, record: ShutdownRecord) -> ShutdownRecord:
-    """Add the boot ID after a Job without a result, so that a network outage is not mistaken for its power-off."""
-    if ctx.end.never_ran:
-        return record
-    node, power = ctx.snapshot.node, ctx.slot.spec.power
-    is_unconfirmed = ctx.end.event is not EndEvent.JOB_COMPLETED and not (power and power.sleep)
-    boot_id = node.status.node_info.boot_id if node and is_unconfirmed else ""
-    return replace(record, unconfirmed_boot_id=boot_id[:MAX_TEXT_LENGTH])
+def lost_job_changes(snapshot: SlotSnapshot, error: str) -> dict[str, str | None]:
+    """Return the annotation changes that end the shutdown with an unknown result."""
+    command = snapshot.command.after_job(Outcome.UNKNOWN, snapshot.now, error)
+    progress = snapshot.shutdown_progress.ended(snapshot.now, Outcome.UNKNOWN)
+    return Records(snapshot.boot, command).changes(snapshot.slot) | progress.to_annotation()
 
 
 def latest_slot(locks: SlotLocks, snapshot: SlotSnapshot) -> Node:

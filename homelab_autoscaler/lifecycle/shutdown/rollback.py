@@ -3,7 +3,7 @@
 - `pause_drain`: the pool is frozen. The Node stays cordoned and the slot stays locked.
 - `abort`: the shutdown is cancelled. The Node is uncordoned and the lock is released.
 - `roll_back`: the API server denied a request. Like `abort`, but the shutdown is also removed from the attempt count
-  and from the shutdown record.
+  and from the progress record.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ApiError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.lock import LockKind
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
@@ -57,9 +57,9 @@ def uncount_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
     if claim is not None:
         deps.claim_status.revert_shutdown_attempt(claim, job.name)
         return
-    # Without a claim, the attempt is in the shutdown record. `acquire` writes the record and keeps the lock.
+    # Without a claim, the attempt is in the progress record. `acquire` writes the record and keeps the lock.
     slot = deps.locks.refresh_slot(snapshot.slot)
-    record = ShutdownRecord.read(slot)
+    record = ShutdownProgress.read(slot)
     if record.last_attempt_job_name == job.name:
         annotations = record.without_attempt().to_annotation()
         deps.locks.acquire(slot, LockKind.SCALE_DOWN, annotations)
@@ -74,7 +74,7 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
     The Node also stays cordoned while the command of an earlier Job may still take effect.
     """
     uncordon_error = None
-    if snapshot.node is not None and snapshot.take_back.maybe_sent_at is None:
+    if snapshot.node is not None and not snapshot.command.may_take_effect:
         _, uncordon_error = deps.node_writer.try_apply(snapshot.node, undrain_patch(snapshot.node))
     unlock_as_aborted(deps, snapshot)
     message = reason or f"machine {snapshot.slot.name} was claimed again"
@@ -89,8 +89,8 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
 
 def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
     """Abort the shutdown of a slot whose Group is gone, unless its Job may have run. Return whether it was aborted."""
-    snapshot = deps.uncached_snapshots.read(*cached.key) if cached.shutdown_record.in_progress else None
-    if snapshot is None or snapshot.group is not None or not snapshot.shutdown_record.in_progress:
+    snapshot = deps.uncached_snapshots.read(*cached.key) if cached.shutdown_progress.in_progress else None
+    if snapshot is None or snapshot.group is not None or not snapshot.shutdown_progress.in_progress:
         return False
     if snapshot.unrecorded_shutdown_job or snapshot.missing_shutdown_job or deps.locks.conflict(snapshot.slot):
         return False
@@ -102,7 +102,7 @@ def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
 
 def end_grace_period_without_group(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """Uncordon the Node if its Group disappears during a schedule's grace period. No shutdown will follow."""
-    is_shutting_down = snapshot.shutdown_record.in_progress or snapshot.take_back.maybe_sent_at
+    is_shutting_down = snapshot.shutdown_progress.in_progress or snapshot.command.may_take_effect
     is_own_node = any(claim.committed for claim in snapshot.claims)  # Another slot may name the same Node.
     if is_own_node and has_grace_cordon(snapshot.node) and not is_shutting_down:
         deps.node_writer.uncordon(snapshot.node_name)
@@ -113,11 +113,11 @@ def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
 
     The pause is recorded now, so that the drain timeout restarts afterwards even if the operator has crashed.
     """
-    if snapshot.freeze is None or not snapshot.shutdown_record.in_progress or current_drain_start(snapshot) is None:
+    if snapshot.freeze is None or not snapshot.shutdown_progress.in_progress or current_drain_start(snapshot) is None:
         return False
     if snapshot.unrecorded_shutdown_job is not None or snapshot.missing_shutdown_job:
         return False  # The drain is over.
-    annotations = snapshot.shutdown_record.with_drain_paused().to_annotation()
+    annotations = snapshot.shutdown_progress.with_drain_paused().to_annotation()
     patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
     return True
 
@@ -128,7 +128,7 @@ def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str 
     If `job_name` is given and the shutdown in progress uses another Job, nothing changes.
     """
     slot = latest_slot(deps.locks, snapshot)
-    record = ShutdownRecord.read(slot)
+    record = ShutdownProgress.read(slot)
     if job_name and record.in_progress and record.job_name != job_name:
         return
     annotations: dict[str, str | None] = {}
@@ -141,7 +141,7 @@ def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datet
     """Roll back a shutdown whose Job is unsuspended but whose pod the API server denies.
 
     This runs in the slot controller and not in the Job monitor. Otherwise the slot controller could find the Job
-    deleted before the shutdown record shows the rollback, and assume that the Job has run.
+    deleted before the progress record shows the rollback, and assume that the Job has run.
 
     Returns:
         When to check again, or None if there is nothing to wait for.
@@ -163,7 +163,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     """Undo a shutdown because the API server denied a request after the drain. No attempt is counted.
 
     The cordon and taint are removed first, because they keep pods off the Node. If the operator crashes before the
-    last step, the shutdown record is still in progress and the next reconcile runs into the same denial. A denial of
+    last step, the progress record is still in progress and the next reconcile runs into the same denial. A denial of
     the uncordon or of the claim update does not stop the remaining steps.
     """
     claim = snapshot.owning_claim
@@ -171,7 +171,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     deps.denied_jobs[snapshot.key] = DeniedJob(
         Operation.SHUTDOWN_NODE, claim.uid if claim else "", snapshot.now, reason, snapshot.off_orders
     )
-    if snapshot.node is not None and snapshot.take_back.maybe_sent_at is None:
+    if snapshot.node is not None and not snapshot.command.may_take_effect:
         deps.node_writer.uncordon(snapshot.node.name)
     if claim is not None:
         with suppress(ApiError):
@@ -180,6 +180,6 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
         slot = deps.locks.refresh_slot(snapshot.slot)
     except NotFoundError:
         return
-    record = ShutdownRecord.read(slot).rolled_back(job_name)
+    record = ShutdownProgress.read(slot).rolled_back(job_name)
     deps.locks.release(slot, record.to_annotation())
     deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, f"Job {job_name} was cancelled: {reason}")

@@ -73,15 +73,15 @@ def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: N
 
 
 def _is_history_known(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the shutdown record covers every Job since the machine was powered on."""
-    if snapshot.is_recorded_as_owners or snapshot.claimed_during_return_grace(claim):
+    """Return whether the progress record covers every Job since the machine was powered on."""
+    if snapshot.boot.is_owners or snapshot.claimed_during_return_grace(claim):
         return True  # The operator has sent no power command since then.
     drained_at = drain_taint_time(snapshot.node) if snapshot.node else None
     created_at = snapshot.slot.metadata.creation_timestamp
-    if snapshot.shutdown_record.in_progress or (drained_at and created_at and drained_at <= created_at):
+    if snapshot.shutdown_progress.in_progress or (drained_at and created_at and drained_at <= created_at):
         return False  # A deleted slot leaves its taint if it may have sent a power-off.
     has_replaced_claim = any(other.committed and other.uid != claim.uid for other in snapshot.claims)
-    return not claim.is_applied or has_replaced_claim or bool(snapshot.slot.spec.probe or snapshot.take_back.refused_at)
+    return not claim.is_applied or has_replaced_claim or bool(snapshot.slot.spec.probe or snapshot.command.refused_at)
 
 
 def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
@@ -107,7 +107,7 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     deps.unlaunched.discard(snapshot.key)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)
-    if snapshot.take_back.refused_at and snapshot.node and snapshot.is_usable:
+    if snapshot.command.refused_at and snapshot.node and snapshot.is_usable:
         deps.node_writer.uncordon(snapshot.node_name)  # The readiness gate would first wait for the next heartbeat.
 
 

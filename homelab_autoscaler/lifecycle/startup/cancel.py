@@ -16,7 +16,7 @@ import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.startup.earlier_boot import awaits_earlier_boot
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def _cancel_shutdown_if_job_never_created(deps: Dependencies, snapshot: SlotSnap
         return False
     if any(is_requested_by(job, claim_uid) for job in snapshot.jobs):
         return False
-    annotations = pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid)
+    annotations = cancel_startup(snapshot.slot, claim_uid)
     if not annotations:
         return False  # This claim has no pending shutdown that can be cancelled.
     log.info("startup Job was never created, no shutdown needed", slot=snapshot.slot.name, claim=claim_uid)

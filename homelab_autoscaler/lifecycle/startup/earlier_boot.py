@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.slot.harmless_startup import has_harmless_startup
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -34,7 +33,7 @@ def boot_deadline(claim: NodeClaim, snapshot: SlotSnapshot, settings: Settings) 
 
 def earlier_boot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
     """Return the deadline of the boot that the owning claim waits for, which may have passed. None if there is none."""
-    claim, now, record = snapshot.owning_claim, snapshot.now, PendingShutdown.read(snapshot.slot)
+    claim, now, boot = snapshot.owning_claim, snapshot.now, snapshot.boot
     if claim is None or not claim.is_starting_up or claim.status.power_requested_at:
         return None
     # A boot is over once a later claim has become ready or has had its own startup.
@@ -46,9 +45,7 @@ def earlier_boot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetim
     )
     if earlier is None or not was_superseded_during_boot(earlier):
         return None
-    if record is None and not snapshot.claim_needs_shutdown(earlier):
-        return None  # If a user has removed the record, the earlier claim's finalizer is the only evidence.
-    if record and (not record.is_pending or (record.claim_uid == claim.uid and not record.carried_over)):
+    if not boot.claim_uid or (boot.claim_uid == claim.uid and not boot.carried_over):
         return None  # The earlier Job never ran, or a shutdown has followed.
     deadline = boot_deadline(earlier, snapshot, settings)
     has_job = any(job.name == earlier.status.job_name and not job.failed for job in snapshot.jobs)

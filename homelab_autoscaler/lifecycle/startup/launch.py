@@ -15,7 +15,8 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.sources import FROM_USERS, source_of
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
@@ -29,9 +30,9 @@ from homelab_autoscaler.phase import Operation, describe_deletion, describe_fina
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, patch_metadata, reread
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.boot_record import cancel_startup
+from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -81,17 +82,13 @@ def check_job_name(ctx: TransitionContext) -> None:
 
 
 def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
-    """Write the lock, the pending shutdown, the power-on record and the slot's finalizer in one patch."""
+    """Write the lock, the boot record with the pending shutdown, and the slot's finalizer in one patch."""
     deps, snapshot = ctx.deps, ctx.snapshot
-    # This is empty if an earlier try has already recorded the pending shutdown.
-    new_annotation = pending_shutdown.pending_annotation(ctx.slot, ctx.claim_uid, snapshot.now)
-    finalizers = pending_shutdown.with_finalizer(ctx.slot)
-    annotations = dict(new_annotation)
-    if snapshot.power is PowerState.OFF:  # Otherwise the claim uses a running machine and sends no command.
-        record = power_on.record_for_startup(snapshot, ctx.claim_uid, deps.settings)
-        annotations |= PowerOnRecord.changes(ctx.slot, record)
-    ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, annotations, finalizers=finalizers)
-    if new_annotation and not ctx.job_may_exist:
+    # A claim that finds its machine on sends no command.
+    boot = with_startup(snapshot.boot, snapshot, deps.settings) if snapshot.power is PowerState.OFF else snapshot.boot
+    annotations = Records(boot.for_claim(ctx.claim_uid), snapshot.command).changes(ctx.slot)
+    ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, annotations, finalizers=with_finalizer(ctx.slot))
+    if boot.claim_uid != ctx.claim_uid and not ctx.job_may_exist:
         deps.unlaunched.add(snapshot.key, ctx.claim_uid)
 
 
@@ -123,7 +120,7 @@ def create_suspended_job(ctx: TransitionContext) -> None:
     try:
         ctx.job = deps.jobs.ensure(body, claim.uid)
     except JobNameConflictError as error:
-        deps.locks.release(ctx.slot, pending_shutdown.cancelled_annotation(ctx.slot, claim.uid))
+        deps.locks.release(ctx.slot, cancel_startup(ctx.slot, claim.uid))
         raise job_name_conflict(ctx, error) from error
     except ApiError as error:
         if not error.refused:  # Only a denial proves that no Job exists.
@@ -175,7 +172,7 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
         deps.claim_status.reset_startup(claim, f"Job {job.name} was cancelled: {blocked.message}")
     never_ran = deps.jobs.cancel(job, keep_if_started=is_delayed)
     if never_ran:
-        deps.locks.release(ctx.slot, pending_shutdown.cancelled_annotation(ctx.slot, claim.uid))
+        deps.locks.release(ctx.slot, cancel_startup(ctx.slot, claim.uid))
     elif not is_delayed:  # After a delay, the Job may still be running, so the slot stays locked.
         deps.locks.release(ctx.slot)
 
@@ -205,11 +202,9 @@ def _may_keep_running(snapshot: SlotSnapshot) -> bool:
 
     A running kubelet never registers a deleted Node again.
     """
-    slot, claim, record = snapshot.slot, snapshot.owning_claim, snapshot.power_on_record
-    if record is not None and record.is_manual:
-        return True
-    if snapshot.shutdown_succeeded_since_boot:
-        return False
+    slot, claim = snapshot.slot, snapshot.owning_claim
+    if snapshot.boot.manual or snapshot.shutdown_succeeded_since_boot:
+        return snapshot.boot.manual
     is_retry = claim is not None and not claim.is_applied and (claim.replaced_uid or source_of(claim) in FROM_USERS)
     # A wake packet resumes a suspended kubelet. With an owner or a check, a failed startup may not lead to a reboot.
     return bool(is_retry) or uses_wake_on_lan(slot) or snapshot.has_owner or slot.spec.activity_check is not None

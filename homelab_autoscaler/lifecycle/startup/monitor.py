@@ -20,6 +20,7 @@ from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, P
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.boot import Records
 from homelab_autoscaler.lifecycle.guards.base import DeniedJob
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
@@ -30,10 +31,11 @@ from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.runtime import NotFoundError, get_or_none
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.runtime import NotFoundError, get_or_none, patch_metadata
+from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
 from homelab_autoscaler.slot.lock import LockKind
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -147,7 +149,22 @@ def _run_readiness_gate(
     if job is None:
         return readiness.check(deps, snapshot, _report_missing_job(deps, snapshot, claim), group, start)
     deps.power_status.record_once(snapshot, job)
+    if _has_found_unseen_boot(deps, snapshot, job):
+        boot = replace(snapshot.boot, id="", since=snapshot.now.replace(microsecond=0), manual=True)
+        patch_metadata(
+            deps.client, snapshot.slot, {"annotations": Records(boot, PowerOffCommand()).changes(snapshot.slot)}
+        )
+        return deps.after_requeue_delay(snapshot.now)
     return readiness.check(deps, snapshot, claim, group, replace(start, driver_exit=lambda: _driver_exit(deps, job)))
+
+
+def _has_found_unseen_boot(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
+    """Return whether the Job has found the machine on, and no earlier boot of the operator can be the cause."""
+    result, boot = deps.pods.driver_exit(job), snapshot.boot
+    # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
+    was_on = result is not None and result.changed_nothing and not job.status.failed
+    is_last_boot_over = boot.since is None or boot.manual or snapshot.command.succeeded
+    return was_on and is_last_boot_over and not (snapshot.is_running or boot.is_unseen or boot.has_owner)
 
 
 def _gate_start(snapshot: SlotSnapshot, claim: NodeClaim, job: Job | None) -> GateStart:
@@ -234,7 +251,7 @@ def _is_only_sending(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bo
 
 
 def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:
-    return uses_wake_on_lan(snapshot.slot) and snapshot.is_usable and snapshot.take_back.maybe_sent_at is None
+    return uses_wake_on_lan(snapshot.slot) and snapshot.is_usable and not snapshot.command.may_take_effect
 
 
 def _enforce_job_timeout(
@@ -272,7 +289,7 @@ def _roll_back_denied_pod(
         slot = deps.locks.refresh_slot(snapshot.slot)
     except NotFoundError:
         return None
-    deps.locks.release(slot, pending_shutdown.cancelled_annotation(slot, claim.uid))
+    deps.locks.release(slot, cancel_startup(slot, claim.uid))
     message = f"Job {job.name} was cancelled because the API server denied its pod: {denial_message}"
     deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
     return None
@@ -299,7 +316,7 @@ def fail_claim(ctx: TransitionContext) -> None:
 
 def unlock(ctx: TransitionContext) -> None:
     """Release the lock. If no power command was sent, the same patch cancels the pending shutdown."""
-    cancelled = pending_shutdown.cancelled_annotation(ctx.slot, ctx.claim_uid) if ctx.end.never_ran else None
+    cancelled = cancel_startup(ctx.slot, ctx.claim_uid) if ctx.end.never_ran else None
     ctx.deps.locks.release(ctx.slot, cancelled)
 
 

@@ -33,10 +33,11 @@ from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
 from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON, source_of
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.memory import mark_pool_member, restore_patch
+from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.lifecycle.node.patches import (
     foreign_namespace,
     labels_and_provider_id_patch,
@@ -137,7 +138,7 @@ def _time_limit(
         due_at = _reused_node_due_at(settings, snapshot, claim, start, extra_seconds)
         return _TimeLimit(max(start.at, node.metadata.creation_timestamp or start.at, due_at) + timeout, timeout)
     timeout = _registration_timeout(settings, snapshot, extra_seconds)
-    if start.power_requested_at is None or snapshot.shutdown_record.is_old_boot(node):
+    if start.power_requested_at is None or is_outdated(snapshot.slot, node):
         return _TimeLimit(None, timeout)  # A timeout would uncordon a machine that may yet power off.
     return _TimeLimit(start.power_requested_at + timeout, timeout)
 
@@ -145,7 +146,7 @@ def _time_limit(
 def _has_registered(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     node = snapshot.node
     return node is not None and not (
-        snapshot.shutdown_record.is_old_boot(node) or _is_from_before_power_request(snapshot, node, claim)
+        is_outdated(snapshot.slot, node) or _is_from_before_power_request(snapshot, node, claim)
     )
 
 
@@ -279,7 +280,7 @@ def _is_from_before_power_request(snapshot: SlotSnapshot, node: CoreNode, claim:
     ready, requested_at = node.condition("Ready"), claim.status.power_requested_at
     if ready is None or ready.status != "Unknown" or ready.last_transition_time is None or requested_at is None:
         return False
-    return ready.last_transition_time <= requested_at or snapshot.shutdown_record.is_status_at_power_off(node)
+    return ready.last_transition_time <= requested_at
 
 
 def _registration_timeout(settings: Settings, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:
@@ -294,9 +295,7 @@ def _wait_for_registration(
     if deadline is None:
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     if snapshot.now < deadline:
-        # A machine that resumes before its Node has changed only renews its Lease, which is not watched.
-        is_polling = snapshot.shutdown_record.is_status_at_power_off(snapshot.node)
-        return snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds) if is_polling else deadline
+        return deadline
     message = f"node {snapshot.node_name} did not register within {format_duration(timeout)}"
     driver_exit = start.driver_exit()
     if driver_exit is not None and driver_exit.result.no_answer:
@@ -326,11 +325,10 @@ def _open_gate(
         foreign_namespace(node, snapshot.slot)
         or deps.snapshots.identity_checker.check(snapshot.slot, node).wrong_machine_message
         or not replace(snapshot, node=node).is_usable
-        or power_on.current_record(replace(snapshot, node=node), deps.settings).has_resumed  # A reclaim follows.
     ):
         return retry_at, ""
     taint_end = startup_taint_end(node, snapshot.now)
-    if taint_end or not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):
+    if taint_end or not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot.now, node, fresh_claim):
         # No watch event reports that the taint has expired, or that the Lease was renewed.
         return taint_end or deps.after_requeue_delay(snapshot.now), ""
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
@@ -346,22 +344,19 @@ def _open_gate(
 
 
 def _is_ready_condition_current(
-    heartbeats: HeartbeatTracker, settings: Settings, snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim
+    heartbeats: HeartbeatTracker, settings: Settings, now: datetime, node: CoreNode, claim: NodeClaim
 ) -> bool:
     """Return whether Ready=True is current, and not left over from before a power-off or suspend.
 
-    A status from before a power-off counts only if the Lease is renewed between two reads, as after a resume.
-    Apart from that, a startup Job starts only while the Node is not Ready, so after such a Job the condition is
+    A startup Job starts only while the Node is not Ready, so after such a Job the condition is
     current. An adopted machine was never shut down by the operator. Any other machine that was already on must renew
     its Lease between two reads, or stay Ready for longer than a dead Node would.
     """
-    if snapshot.shutdown_record.is_status_at_power_off(node):
-        return heartbeats.renewed_recently(node)
     if claim.status.power_requested_at is not None or source_of(claim) in {ADOPTION, MANUAL_POWER_ON}:
         return True
-    started_at = claim.status.started_at or snapshot.now
+    started_at = claim.status.started_at or now
     unknown_by = started_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * settings.heartbeat_timeout)
-    return heartbeats.renewed_recently(node) or snapshot.now >= unknown_by
+    return heartbeats.renewed_recently(node) or now >= unknown_by
 
 
 def _timeout(claim: NodeClaim, message: str) -> OperationEnd:
@@ -400,7 +395,7 @@ def unlock_and_report(ctx: TransitionContext) -> None:
 def remove_own_cordon(ctx: TransitionContext) -> None:
     """Remove the operator's cordon, so that it does not outlive the failed startup."""
     node = ctx.snapshot.node
-    if node is None or ctx.snapshot.namespace_conflict or ctx.snapshot.take_back.maybe_sent_at:
+    if node is None or ctx.snapshot.namespace_conflict or ctx.snapshot.command.may_take_effect:
         return
     _, error = ctx.deps.node_writer.try_apply(node, undrain_patch(node))
     if error is not None:
@@ -425,7 +420,7 @@ def _registration_hints(slot: Node, driver_exit: DriverExit | None) -> str:
     """Return hints on why the Node did not register, to append to the message. "" for a script."""
     message = driver_exit.message if driver_exit else ""
     hints = f". The power driver reported: {message}" if message else ""
-    if driver_exit is not None and driver_exit.was_already_on:
+    if driver_exit is not None and driver_exit.changed_nothing:
         hints += ". The machine may be hung"
     if slot.spec.power is not None and slot.spec.power.sleep is Sleep.RESTART:
         hints += ". With spec.power.sleep: restart, the machine must restart its kubelet when it wakes"

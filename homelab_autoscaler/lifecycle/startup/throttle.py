@@ -15,8 +15,8 @@ from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.deadlines import stuck_timeout
 from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.job_identity import job_slot_name, job_type, slot_of_probe
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -64,8 +64,7 @@ def _is_active_startup(job: Job, now: datetime, settings: Settings) -> bool:
 
 def _is_booting(claim: NodeClaim, slot: Node, now: datetime, settings: Settings) -> bool:
     has_startup = claim.wants_machine and claim.phase is ClaimPhase.BOOTING and bool(claim.status.job_name)
-    record = PendingShutdown.read(slot) if claim.committed and was_superseded_during_boot(claim) else None
-    is_awaited = record is not None and record.is_pending
+    is_awaited = claim.committed and was_superseded_during_boot(claim) and bool(Boot.read(slot).claim_uid)
     return (has_startup or is_awaited) and now < (claim.status.started_at or now) + stuck_timeout(claim, slot, settings)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.boot_record import cancel_startup
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -38,7 +38,7 @@ class UnlaunchedStartups:
     def awaits_cancellation(self, snapshot: SlotSnapshot, claim_uid: str) -> bool:
         """Return whether `cancel_obsolete_startup` is about to cancel the pending shutdown of this ended claim."""
         is_tracked = self.claim_uid(snapshot.key) == claim_uid
-        return is_tracked and bool(pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid))
+        return is_tracked and bool(cancel_startup(snapshot.slot, claim_uid))
 
     def claim_uid(self, slot_key: _SlotKey) -> str:
         """Return the UID of the claim that certainly sent no power command, or ""."""

@@ -17,6 +17,7 @@ from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
+from homelab_autoscaler.slot.power_off_command import Failure
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.lock import LockHeldError
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.slot.freeze import ActiveFreeze
-    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+    from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 CIRCUIT_BUSY: Final = "CircuitBusy"
 STILL_REQUESTED: Final = "StillRequested"
@@ -91,20 +92,6 @@ def earlier_shutdown_possible(until: datetime) -> Condition:
         f"{format_time(until)}"
     )
     return new_condition(SlotCondition.WAITING, True, "EarlierShutdownPossible", message)
-
-
-def recent_shutdown(snapshot: SlotSnapshot) -> list[Condition]:
-    """Return a condition if a shutdown waits because the machine's previous shutdown has only just ended."""
-    until = snapshot.next_shutdown_at()
-    if until is None:
-        return []
-    if snapshot.freeze is not None:
-        return [frozen(snapshot.freeze)]
-    message = (
-        f"the shutdown starts at {format_time(until)}, because the previous one ended less than "
-        f"{snapshot.power_off_wait:.0f}s ago (--power-off-wait)"
-    )
-    return [new_condition(SlotCondition.WAITING, True, "RecentShutdown", message)]
 
 
 def node_unusable(node: CoreNode | None, problem: str) -> Condition:
@@ -185,7 +172,7 @@ def for_claim(slot_conditions: Iterable[Condition]) -> list[Condition]:
     ]
 
 
-def _is_last_shutdown_current(record: ShutdownRecord, newest_claim: NodeClaim | None, now: datetime) -> bool:
+def _is_last_shutdown_current(record: ShutdownProgress, newest_claim: NodeClaim | None, now: datetime) -> bool:
     """Return whether no claim has followed the recorded shutdown."""
     if newest_claim is None or record.claim_uid == newest_claim.uid:
         return True
@@ -199,7 +186,7 @@ def _is_last_shutdown_current(record: ShutdownRecord, newest_claim: NodeClaim | 
 def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
     """Return a `JobFailed` condition if the slot's last Job failed and no claim requests the machine.
 
-    The message comes from the claim or the shutdown record, because the Job's pod is soon deleted.
+    The message comes from the claim or the progress record, because the Job's pod is soon deleted.
     """
     if snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine:
         return []
@@ -208,9 +195,10 @@ def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
         key=lambda claim: (claim.metadata.creation_timestamp or snapshot.now, claim.status.attempt),
         default=None,
     )
-    record = snapshot.shutdown_record
-    if record.last_error and not record.inhibited and _is_last_shutdown_current(record, newest, snapshot.now):
-        message = f"a shutdown Job failed: {record.last_error}"
+    command = snapshot.command
+    is_current = _is_last_shutdown_current(snapshot.shutdown_progress, newest, snapshot.now)
+    if command.error and command.failure is not Failure.INHIBITED and is_current:
+        message = f"a shutdown Job failed: {command.error}"
         return [new_condition(SlotCondition.JOB_FAILED, True, events.SHUTDOWN_JOB_FAILED, message)]
     if newest is not None and newest.status.reason in (Reason.STARTUP_JOB_FAILED, Reason.STARTUP_JOB_TIMEOUT):
         return [new_condition(SlotCondition.JOB_FAILED, True, str(newest.status.reason), newest.status.message)]

@@ -91,8 +91,6 @@ def _status_stopping(
 ) -> DisplayStatus:
     """Return the status of a machine that no claim requests and that is not confirmed off."""
     has_suspended_job = any(job.suspended for job in snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN))
-    if snapshot.is_running and snapshot.next_shutdown_at():
-        return DisplayStatus.KEPT_ON
     if inputs.shutdown_in_flight and not has_suspended_job:
         return DisplayStatus.POWERING_OFF
     if _is_shutdown_blocked(snapshot, inputs, true_conditions, settings):

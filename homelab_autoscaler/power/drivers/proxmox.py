@@ -12,7 +12,6 @@ from contextlib import suppress
 from typing import Any, Final
 from urllib.parse import quote
 
-from homelab_api.driver_catalog import PROXMOX_MAX_SHUTDOWN_SECONDS
 from homelab_api.drivers import Proxmox
 from homelab_autoscaler.power.driver import (
     BusyError,
@@ -31,6 +30,8 @@ from homelab_autoscaler.power.replies import json_field, json_list, json_text
 from homelab_autoscaler.power.transport.http_client import DeviceClient
 
 _API: Final = "/api2/json"
+_MAX_SHUTDOWN_SECONDS: Final = 365 * 24 * 3600
+"""Stands for "never". After a shutdown's timeout, Proxmox forces an HA resource off."""
 _STATUS_PATH: Final = "{kind}/{vmid}/status/{}"
 _TASK_POLL_DELAYS: Final = (0, 0.5, 1.5, 2, 4, 4)
 """Seconds between the reads of a new task. They add up to more than the 10 seconds that a task waits for a lock."""
@@ -122,8 +123,8 @@ class ProxmoxDriver(Driver):
         if self._settings.hard_after_seconds:
             return self._settings.hard_after_seconds
         if self._field("ha", "managed") in {"1", "True"}:
-            return PROXMOX_MAX_SHUTDOWN_SECONDS
-        return int(min(PROXMOX_MAX_SHUTDOWN_SECONDS, max(1, self.context.deadline - self.context.clock.monotonic())))
+            return _MAX_SHUTDOWN_SECONDS
+        return int(min(_MAX_SHUTDOWN_SECONDS, max(1, self.context.deadline - self.context.clock.monotonic())))
 
     def _field(self, *path: str) -> str:
         return json_text(self._guest, *path)

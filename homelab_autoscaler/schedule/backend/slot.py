@@ -24,7 +24,6 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.sources import SCHEDULE, current_sources, source_of
-from homelab_autoscaler.lifecycle.manual_power_on import may_window_end_reclaim
 from homelab_autoscaler.lifecycle.next_claim import claim_due_at
 from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput, SourceState
 from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
@@ -264,7 +263,7 @@ def _plan_return(
     status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
     # Without a claim, the returned machine would be powered off while its owner uses it.
     is_overruled = snapshot.keep_off or snapshot.is_tested_off or snapshot.is_shed
-    gets_claim = window_requests_machine and not is_overruled and may_window_end_reclaim(snapshot)
+    gets_claim = window_requests_machine and not is_overruled
     return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=gets_claim)
 
 

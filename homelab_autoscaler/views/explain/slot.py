@@ -180,7 +180,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     """Return what happens if the user does nothing."""
     if snapshot.freeze is not None and snapshot.group is not None:
         return "The machine is not powered on or off until the freeze ends."
-    if snapshot.is_recorded_as_owners and status in _RELEASED_STATUSES:
+    if snapshot.boot.is_owners and status in _RELEASED_STATUSES:
         return "Its owner powered it on, so the operator drains it, reclaims it for its owner and leaves it on."
     if activity.reported_wait(snapshot.slot):
         return "The operator keeps running its activity check, and powers it off when it is idle and not requested."
@@ -253,7 +253,7 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     if is_booting and claim is not None and (deadline := fails_at(snapshot, claim, settings)):
         yield Deadline(deadline, "The claim fails if the machine is not ready by then.")
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
-    if status is DisplayStatus.DRAINING and drain_start and not snapshot.is_recorded_as_owners:
+    if status is DisplayStatus.DRAINING and drain_start and not snapshot.boot.is_owners:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
         if shed_drain_timeout(snapshot) is not None:
             field = "ups.drainTimeout of the pool"

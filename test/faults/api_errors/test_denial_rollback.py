@@ -7,7 +7,7 @@ from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
@@ -55,7 +55,7 @@ def test_denied_shutdown_is_rolled_back_and_retried_when_the_node_is_empty(clust
     assert RBAC_DENIAL.message in cluster.condition(cluster.slot(), SlotCondition.REQUEST_DENIED).message
     assert not cluster.node().spec.unschedulable
     assert not cluster.node().spec.taints
-    record = ShutdownRecord.read(cluster.slot())
+    record = ShutdownProgress.read(cluster.slot())
     assert (record.attempts, record.recent_shutdown_times, record.in_progress) == (0, (), False)
     assert not any(claim.status.shutdown_attempts for claim in cluster.claims())
     allow()

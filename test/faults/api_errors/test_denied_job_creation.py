@@ -4,7 +4,7 @@ import pytest
 from virtual.denials import DENIAL_RESPONSES, RequestDenier, RequestPattern
 from virtual.queries import job_commands
 
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.boot_record import Boot
 
 pytestmark = pytest.mark.faults
 
@@ -44,7 +44,7 @@ def test_claim_that_is_deleted_while_its_finalizer_is_denied_needs_no_shutdown(c
     cluster.intercept_requests(RequestDenier([(RequestPattern("PATCH", ".*/nodeclaims/[^/]+"), POLICY)]).respond)
     claim = cluster.create_claim()
     cluster.run(5)
-    assert PendingShutdown.annotation in cluster.slot().metadata.annotations
+    assert Boot.annotation in cluster.slot().metadata.annotations
     cluster.delete_claim(claim)
     cluster.run(60)
     assert not cluster.condition(cluster.slot(), "RequestDenied")

@@ -10,7 +10,7 @@ from virtual.queries import job_commands
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.boot_record import Boot
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
@@ -35,7 +35,7 @@ def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster):
     claim = cluster.create_claim()
     assert cluster.until("reported", lambda: QUOTA in reported_denial(cluster.slot()), within=30) == 20
     assert cluster.refetch(claim).status.power_requested_at is None
-    assert not PendingShutdown.read(cluster.slot()).is_pending
+    assert not Boot.read(cluster.slot()).claim_uid
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
     cluster.plane.server.faults.clear()
     cluster.run(290)

@@ -28,7 +28,6 @@ FORGED_CLAIM_STATUSES = [
         "ready",
         {"shutdownAttempts": 99, "lastShutdownAttemptAt": "2031-01-01T00:00:00Z", "shutdownJobName": "m-shutdown-9"},
     ),
-    ("booting", {"inheritedPendingShutdown": True}),
     ("ready", {"conditions": [{"type": "MachineObservedOff", "status": "True", "reason": "ConfirmedOff"}]}),
 ]
 

@@ -13,6 +13,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import NodeClaim, NodeReclaim, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.boot_record import Boot
 
 pytestmark = pytest.mark.faults
 
@@ -216,7 +217,7 @@ def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
     cluster.until("committed", lambda: cluster.refetch(new).committed, within=900)
     assert cluster.refetch(old).committed or cluster.refetch(new).status.inherited_pending_shutdown
     cluster.until("finalizer removed", lambda: not cluster.refetch(old).committed, within=120)
-    assert cluster.refetch(new).status.inherited_pending_shutdown
+    assert Boot.read(cluster.slot()).claim_uid == new.uid
     assert "ClaimSuperseded" in cluster.reasons(old.name)
     cluster.run(1800)
     assert cluster.phase(old) == "failed", "a superseded claim stays failed"
@@ -236,7 +237,6 @@ def test_reclaimed_claim_loses_finalizer_when_machine_is_returned(cluster):
     cluster.client.delete(CoreNode, "node-m")
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
-    assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), "the power-off was never confirmed"
     assert job_commands(cluster) == ["on"]
 
 

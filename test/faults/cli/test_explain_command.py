@@ -8,16 +8,13 @@ import yaml
 from typer.testing import CliRunner
 
 from homelab_api import names
-from homelab_api.conditions import find_condition
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as explain_command
-from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import Off, StoredRequests
-from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
@@ -69,29 +66,6 @@ def machine_report(cluster):
     """Return the row of `status`. The web UI and Home Assistant show its status and reason too."""
     (row,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
     return row
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("node_objects", ["Delete", "Keep"])
-def test_release_soon_after_a_shutdown_shows_when_the_next_one_starts(cluster, explain, node_objects):
-    cluster.apply_group(nodeObjects=node_objects)
-    claim = release_soon_after_a_shutdown(cluster)
-    cluster.restart()
-    cluster.run(2)
-
-    assert machine_report(cluster).status == "KeptOn"
-    texts = [
-        machine_report(cluster).reason,
-        " ".join(explain("m").split()),
-        find_condition(cluster.slot().status.conditions, "Ready").message,
-        cluster.condition(cluster.refetch(claim), "Waiting").message,
-    ]
-    cluster.until("the drain has begun", lambda: cluster.node().spec.unschedulable)
-    cluster.until("off", lambda: cluster.phase(claim) == "gone")
-    *_, kept_on, draining, _, _ = cluster.slot().status.display_status_history
-    assert (kept_on.to, draining.to) == ("KeptOn", "Draining")
-    for text in texts:
-        assert f"shutdown starts at {format_local(draining.at)}, because the previous one" in for_terminal(text)
 
 
 def cordon(cluster, _claim):

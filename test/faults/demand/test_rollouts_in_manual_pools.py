@@ -83,9 +83,4 @@ def test_rollout_wakes_a_pc_that_its_owner_turned_off_and_leaves_a_resumed_sessi
     assert agent.images() == {"v2"}
     assert cluster.power() == ("up" if suspends else "off")
     if suspends:
-        assert "came back from a suspend" in cluster.get(NodeReclaim, "m").spec.reason
-        cluster.press_power_button()
-        cluster.run(900)
-        agent.set_image("v3")
-        cluster.run(900)
-        assert cluster.power() == "off"
+        assert cluster.get(NodeReclaim, "m").spec.source == "PowerButton"

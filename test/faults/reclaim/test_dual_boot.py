@@ -42,7 +42,7 @@ def test_window_never_powers_off_other_system_and_report_lasts_until_kubelet_app
     cluster.until("reported", lambda: is_reported(cluster), within=600, step=10)
     assert cluster.slot().status.last_claim.phase == "failed"
     cluster.restart()
-    for _ in range(20):
+    for _ in range(30):
         cluster.run(30)
         assert is_reported(cluster)
     assert not any(claim.holds_machine for claim in cluster.claims())

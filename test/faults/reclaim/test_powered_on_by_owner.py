@@ -6,7 +6,6 @@ import pytest
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
-from virtual.request_hooks import RequestHook, is_job_creation
 from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
@@ -14,13 +13,12 @@ from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.faults
 
 OWNED = {"killIfCommands": ["steam"]}
-POWER_METHODS = {"script": {}, "redfish": redfish_slot_spec("m")}
 
 
 def is_left_to_owner(cluster):
@@ -77,7 +75,7 @@ def reboot_and_close_window(cluster, claim):
 
 
 def corrupt_record_and_close_window(cluster, claim):
-    cluster.annotate(cluster.slot(), {PowerOnRecord.annotation: '{"state": ["OnByOperator"]}'})
+    cluster.annotate(cluster.slot(), {Boot.annotation: '{"manual": ["no"]}'})
     close_window(cluster, claim)
 
 
@@ -181,7 +179,8 @@ def test_only_users_return_allows_power_off_of_owners_machine(cluster, by_user):
 
 
 def shut_down_workstation(cluster, method, **behaviour):
-    cluster.add_machine(slot={**OWNED, **POWER_METHODS[method]}, **behaviour)
+    power = redfish_slot_spec("m", sleep="keepNode" if behaviour.get("suspends") else None)
+    cluster.add_machine(slot=OWNED | (power if method == "redfish" else {}), **behaviour)
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
     cluster.until("off", lambda: cluster.power() == "off")
 
@@ -190,7 +189,8 @@ def shut_down_workstation(cluster, method, **behaviour):
 @pytest.mark.parametrize(
     ("suspends", "method", "pause", "boot_seconds"),
     [
-        (True, "script", 15, 3),
+        (True, "redfish", 15, 3),
+        (True, "script", 70, 3),
         (True, "redfish", 70, 3),
         (False, "script", 15, 20),
         (False, "script", 70, 300),
@@ -277,62 +277,6 @@ def test_power_on_while_shutdown_of_dead_machine_is_delayed_is_reclaimed(cluster
     cluster.press_power_button()
     cluster.until("reclaimed", lambda: is_left_to_owner(cluster), within=1200, step=30)
     assert job_commands(cluster) == ["on"]
-
-
-def device_reports_on(cluster):
-    cluster.add_machine(slot={**OWNED, **POWER_METHODS["redfish"]}, boot_seconds=60, on=True)
-    return cluster.create_claim()
-
-
-def node_registers_before_job_starts(cluster):
-    cluster.add_machine(slot=OWNED, boot_seconds=20, on=True)
-    cluster.set_power_script("on", "m", image_missing=True)
-    claim = cluster.create_claim()
-    cluster.run(40)
-    cluster.set_power_script("on", "m")
-    return claim
-
-
-def node_registers_before_job_is_unsuspended(cluster):
-    cluster.add_machine(slot=OWNED, boot_seconds=20, on=True)
-    hook = RequestHook(cluster, is_job_creation, kills_operator=True)
-    claim = cluster.create_claim()
-    cluster.until("the Job exists", lambda: hook.triggered)
-    cluster.kill_operator()
-    cluster.run(40)
-    cluster.start()
-    return claim
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    "claim_after_owner", [device_reports_on, node_registers_before_job_starts, node_registers_before_job_is_unsuspended]
-)
-def test_machine_that_owner_powered_on_just_before_startup_is_left_on(cluster, claim_after_owner):
-    claim = claim_after_owner(cluster)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", step=5)
-    scale_down(cluster, claim)
-    cluster.run(30)
-    assert is_left_to_owner(cluster)
-    assert "off" not in cluster.commands()
-
-
-@pytest.mark.slow
-def test_failed_readiness_gate_leaves_owners_machine_on(cluster):
-    taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
-    slot = {**OWNED, **POWER_METHODS["redfish"]}
-    cluster.add_machine(slot=slot, boot_seconds=20, on=True, taints=(taint,))
-    claim = cluster.create_claim()
-    cluster.run(cluster.settings.boot_budget)
-    if cluster.refetch(claim).active:
-        scale_down(cluster, claim)
-    cluster.run(30)
-    assert not [claim for claim in cluster.claims() if claim.active]
-    assert "off" not in cluster.commands()
-    cluster.press_power_button()
-    cluster.run(600)
-    assert is_off_and_idle(cluster, expect_node_deleted=False)
-    assert cluster.reasons().count("PoweredOnByOwner") == 1
 
 
 @pytest.mark.slow

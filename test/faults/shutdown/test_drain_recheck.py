@@ -12,7 +12,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
@@ -102,7 +102,7 @@ def test_unclaimed_machine_is_drained_again_and_counts_one_attempt(cluster):
     cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
     cluster.until("off", lambda: "off" in cluster.commands())
     assert was_evicted(cluster, "late")
-    assert '"attempts":1' in cluster.slot().metadata.annotations[ShutdownRecord.annotation]
+    assert '"attempts":1' in cluster.slot().metadata.annotations[ShutdownProgress.annotation]
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["off"]
 

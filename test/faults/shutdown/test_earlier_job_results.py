@@ -6,7 +6,7 @@ from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_autoscaler.runtime import Request
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.boot_record import Boot
 
 pytestmark = pytest.mark.faults
 
@@ -27,10 +27,11 @@ def test_earlier_shutdown_job_does_not_clear_pending_shutdown_of_later_boot(clus
     cluster.set_behaviour("m", join_refused=never_joins)
     claim = cluster.create_claim() if never_joins else cluster.claim_and_wait_until_ready()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on", "off", "on"])
+    cluster.set_power_script("off", "m", seconds=10)
     hook = RequestHook(cluster, is_job_creation, action=lambda: run_job_monitor(cluster))
     cluster.delete_claim(claim)
     cluster.until("the second shutdown Job is created", lambda: hook.triggered)
-    assert PendingShutdown.read(cluster.slot()).is_pending
+    assert Boot.read(cluster.slot()).claim_uid
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands() == ["on", "off", "on", "off"]
     cluster.until("idle", lambda: is_off_and_idle(cluster), within=60)

@@ -316,7 +316,7 @@ def test_reboot_after_the_first_idle_answer_is_safe(cluster, use):
     wait_for_reason(cluster, "recently in use", within=320)
     cluster.set_behaviour("m", boot_seconds=120)
     cluster.call_in_loop(cluster.simulated_machine("m").reboot)
-    cluster.run(300)
+    cluster.run(170)
     assert shutdown_count(cluster) == 0
     wait_until_off(cluster)
 

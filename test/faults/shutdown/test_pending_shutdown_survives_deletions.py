@@ -1,9 +1,7 @@
 """A machine is still powered off when its claim, a finalizer or a Job is forcibly removed.
 
-The pending shutdown recorded on the slot is enough to do that.
+The pending progress recorded on the slot is enough to do that.
 """
-
-from types import SimpleNamespace
 
 import pytest
 from virtual.queries import is_off_and_idle, job_commands
@@ -11,8 +9,8 @@ from virtual.queries import is_off_and_idle, job_commands
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node, NodeClaim
-from homelab_autoscaler.runtime import MergePatch, Result
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.boot_record import Boot
 
 pytestmark = pytest.mark.faults
 
@@ -21,8 +19,8 @@ def annotate(cluster, **annotations):
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": annotations}}))
 
 
-def pending_shutdown_annotation(cluster):
-    return cluster.slot().metadata.annotations.get(PendingShutdown.annotation)
+def has_pending_shutdown(cluster):
+    return bool(Boot.read(cluster.slot()).claim_uid)
 
 
 def force_delete_claim(cluster, claim):
@@ -58,7 +56,7 @@ def test_machine_is_powered_off_after_claim_is_force_deleted(cluster, when):
     cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=when != "hung"), within=7200)
     assert job_commands(cluster) == ["on", "off"]
     assert names.FINALIZER_SLOT not in cluster.slot().metadata.finalizers
-    assert pending_shutdown_annotation(cluster) is None
+    assert not has_pending_shutdown(cluster)
     assert not cluster.condition(cluster.slot(), "ShutdownPending")
     assert cluster.increase_size(), "the slot is available again"
 
@@ -84,28 +82,22 @@ def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
     assert names.FINALIZER_SLOT in cluster.slot().metadata.finalizers
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("text", ["", '{"completedAt": "2026-03-04T09:00:00Z"}'])
+@pytest.mark.parametrize("text", ["", '{"claimUid": 7}'])
 @pytest.mark.matrix
-def test_unreadable_pending_shutdown_triggers_shutdown(cluster, text):
+def test_unreadable_boot_record_is_replaced_and_causes_no_shutdown(cluster, text):
     cluster.add_machine()
-    cluster.set_power_script("off", "m", seconds=30.0)
     cluster.run(1)
-    annotate(cluster, **{PendingShutdown.annotation: text})
-    cluster.run(1)
-    assert cluster.condition(cluster.slot(), "ShutdownPending").reason == "AnnotationUnreadable"
-    assert not cluster.increase_size()
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
+    annotate(cluster, **{Boot.annotation: text})
     cluster.run(300)
-    assert cluster.commands() == ["off"]
-    assert pending_shutdown_annotation(cluster) is None
+    assert (cluster.commands(), cluster.reasons("m").count("AnnotationUnreadable")) == ([], 1)
+    assert cluster.increase_size()
 
 
 @pytest.mark.exhaustive
 def test_unreadable_pending_shutdown_does_not_affect_claimed_machine(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
-    annotate(cluster, **{PendingShutdown.annotation: "nonsense"})
+    annotate(cluster, **{Boot.annotation: "nonsense"})
     cluster.run(1800)
     assert cluster.commands() == ["on"]
     assert cluster.phase(claim) == "ready"
@@ -123,7 +115,7 @@ def test_pending_shutdown_that_keeps_failing_sets_power_unknown(cluster):
     force_delete_claim(cluster, claim)
     cluster.until("PowerUnknown is set", lambda: cluster.condition(cluster.slot(), "PowerUnknown"), within=7200)
     assert cluster.reasons("m").count("PowerUnknown") == 1
-    assert pending_shutdown_annotation(cluster) is None
+    assert not has_pending_shutdown(cluster)
     assert cluster.slot().status.phase == "off"
 
 
@@ -135,7 +127,7 @@ def test_abandon_annotation_clears_pending_shutdown(cluster):
     force_delete_claim(cluster, claim)
     cluster.run(10)
     annotate(cluster, **{names.ANNOTATION_ABANDON: cluster.slot().uid})
-    cluster.until("pending shutdown cleared", lambda: pending_shutdown_annotation(cluster) is None)
+    cluster.until("pending shutdown cleared", lambda: not has_pending_shutdown(cluster))
     cluster.until("reported off", lambda: cluster.slot().status.phase == "off")
 
 
@@ -158,7 +150,7 @@ def test_unneeded_finalizers_are_removed_and_lost_pending_shutdown_is_carried_ou
     claim = cluster.claim_and_wait_until_ready()
     cluster.kill_operator()
     cluster.client.patch(Node, "n", "lab", MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}}))
-    annotate(cluster, **{PendingShutdown.annotation: None})
+    annotate(cluster, **{Boot.annotation: None})
     cluster.start()
     cluster.run(60)
     assert not cluster.slot("n").metadata.finalizers
@@ -182,25 +174,3 @@ def test_shutdown_is_not_repeated_when_succeeded_job_is_deleted_immediately(clus
         cluster.client.delete(Job, job.name, "lab", propagation="Background")
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-def test_pending_shutdown_is_marked_done_before_claim_is_removed(cluster):
-    cluster.apply_group(nodeObjects="Keep")
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_power_script("off", "m", seconds=30.0)
-    cluster.delete_claim(claim)
-    cluster.until("unsuspended", lambda: any("shutdown" in job.name and not job.suspended for job in cluster.jobs()))
-    cluster.kill_operator()
-    cluster.run(200)
-    successor = cluster.start()
-    # Simulate a new operator in which the claim controller runs before all others.
-    for name in successor.reconcilers:
-        if "claim" not in name:
-            successor.reconcilers[name] = SimpleNamespace(reconcile=lambda _: Result())
-    cluster.until("gone", lambda: cluster.refetch(claim) is None)
-    record = PendingShutdown.read(cluster.slot())
-    assert record is not None
-    assert record.claim_uid == claim.uid
-    assert not record.is_pending

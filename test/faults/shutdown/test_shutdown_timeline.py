@@ -15,9 +15,10 @@ from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolumeClaim, Pod, VolumeAttachment
 from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
@@ -64,7 +65,7 @@ def condition_details(cluster, condition_type, claim=None):
 
 
 def shutdown_record(cluster):
-    return json.loads(cluster.slot().metadata.annotations[ShutdownRecord.annotation])
+    return json.loads(cluster.slot().metadata.annotations[ShutdownProgress.annotation])
 
 
 def attempts(cluster, claim):
@@ -73,7 +74,7 @@ def attempts(cluster, claim):
 
 def shutdown_succeeded_at(cluster):
     """Return the end time of the successful shutdown Job as recorded on the slot, or None."""
-    return json.loads(cluster.slot().metadata.annotations.get(PendingShutdown.annotation, "{}")).get("completedAt")
+    return json.loads(cluster.slot().metadata.annotations.get(Boot.annotation, "{}")).get("completedAt")
 
 
 def lock(cluster):
@@ -301,8 +302,8 @@ class TestJob:
         run_to(cluster, 15)
         ((_, message),) = events(cluster, "ShutdownJobTimeout")
         assert "ImagePullBackOff" in message
-        assert "ImagePullBackOff" in shutdown_record(cluster)["lastError"]
-        assert shutdown_record(cluster)["sentNoCommand"], "no container ran"
+        assert "ImagePullBackOff" in PowerOffCommand.read(cluster.slot()).error
+        assert not PowerOffCommand.read(cluster.slot()).may_take_effect, "no container ran"
 
     @pytest.mark.slow
     def test_job_that_timed_out_while_the_manager_was_down_is_deleted_after_the_restart(self, cluster):

@@ -23,7 +23,9 @@ pytestmark = pytest.mark.faults
 
 ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}
 PROXMOX = {"address": "http://pve:8006", "vmid": 100, "secretName": "pve", "hardAfterSeconds": 600}
-UNBOUNDED_STOP = redfish_slot_spec("m") | {"power": {"proxmox": PROXMOX | {"hardAfterSeconds": None}}}
+LATE_STOP = redfish_slot_spec("m") | {
+    "power": {"proxmox": PROXMOX | {"hardAfterSeconds": 3000}, "timeoutSeconds": 3300}
+}
 
 
 def add_machine(cluster, slot=None, **group):
@@ -262,14 +264,14 @@ def test_network_outage_is_not_mistaken_for_an_unconfirmed_power_off(cluster):
     cluster.call_in_loop(kubelet.hang)
     cluster.run(150)
     cluster.call_in_loop(kubelet.resume)
-    assert_stays_cordoned(cluster, 440)
+    assert_stays_cordoned(cluster, 590)
     cluster.until("running", lambda: cluster.get(Pod, "work").status.phase == "Running", within=30)
 
 
 @pytest.mark.exhaustive
 def test_boot_after_a_power_off_is_remembered_without_its_claim(cluster):
     cluster.set_power_script("off", "m")
-    cluster.delete_claim(boot(cluster, UNBOUNDED_STOP), "Idle")
+    cluster.delete_claim(boot(cluster, LATE_STOP), "Idle")
     cluster.until("off", lambda: not any(claim.holds_machine for claim in cluster.claims()), step=5)
     claim = cluster.claim_and_wait_until_ready()
     fail_shutdowns(cluster, ExitCode.CONNECTION)
@@ -284,16 +286,17 @@ def test_boot_after_a_power_off_is_remembered_without_its_claim(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("request_machine", [request_by_schedule, request_by_kubectl])
-def test_request_gets_a_power_cycle_if_a_delayed_stop_stays_possible(cluster, request_machine):
-    refuse_after_unconfirmed_command(cluster, UNBOUNDED_STOP)
+def test_requested_machine_gets_neither_pods_nor_a_shutdown_while_a_delayed_stop_is_possible(cluster, request_machine):
+    refuse_after_unconfirmed_command(cluster, LATE_STOP)
     request_machine(cluster)
     cluster.set_power_script("off", "m")
-    cluster.until("the machine boots again", lambda: cluster.commands() == ["on", "off", "on"], within=300, step=10)
+    assert_stays_cordoned(cluster, 900)
+    assert cluster.commands() == ["on"]
 
 
 @pytest.mark.slow
 def test_returned_machine_gets_no_claims_while_a_delayed_stop_stays_possible(cluster):
-    refuse_after_unconfirmed_command(cluster, UNBOUNDED_STOP)
+    refuse_after_unconfirmed_command(cluster, LATE_STOP)
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
     cluster.run(30)
     cluster.client.delete(NodeReclaim, "m", NAMESPACE)
@@ -333,24 +336,6 @@ def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending):
     elif ending == "claim":
         request_by_user(cluster)
     assert_taken_back(cluster)
-
-
-@pytest.mark.exhaustive
-def test_machine_is_its_owners_again_after_an_undone_keep_off(cluster):
-    add_machine(cluster, slot={"killIfCommands": ["game"]})
-    cluster.kill_operator()
-    cluster.press_power_button()
-    cluster.run(20)
-    claim = cluster.create_manual_claim("mine")
-    cluster.start()
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    block_drain(cluster)
-    claims.keep_off(user(cluster), cluster.slot(), None)
-    assert_stays_cordoned(cluster, 20)
-    claims.undo_keep_off(user(cluster), cluster.slot())
-    cluster.client.delete(Pod, "db", NAMESPACE)
-    cluster.run(200)
-    assert (cluster.power(), cluster.get(NodeReclaim, "m").spec.source) == ("up", "PowerButton")
 
 
 @pytest.mark.exhaustive

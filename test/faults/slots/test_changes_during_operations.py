@@ -10,7 +10,7 @@ from virtual.queries import is_off_and_idle
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 pytestmark = pytest.mark.faults
 
@@ -70,7 +70,7 @@ def test_metadata_and_lock_from_newer_version_are_respected(cluster):
         "finalizers": [*cluster.slot().metadata.finalizers, "infra.homecluster.dev/of-a-newer-version"],
         "annotations": {
             "infra.homecluster.dev/of-a-newer-version": '{"v":2}',
-            ShutdownRecord.annotation: '{"v":2,"attempts":"many","more":{}}',
+            ShutdownProgress.annotation: '{"v":2,"attempts":"many","more":{}}',
             names.ANNOTATION_LOCK: "firmware-update",
             names.ANNOTATION_LOCK_OWNER: "manager-of-a-newer-version/12",
             names.ANNOTATION_LOCK_TIMESTAMP: cluster.clock.now().isoformat(),

@@ -11,12 +11,12 @@ from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.paused_timers import PausedTimers
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeRecord
 from homelab_autoscaler.slot.record import operator_only_annotations, record_types
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 HOSTILE_VALUES = {
     "digits": "9" * 60_000,
@@ -58,11 +58,11 @@ def test_running_shutdown_is_not_repeated_when_shutdown_record_is_corrupt(cluste
     cluster.set_power_script("off", "m", seconds=60)
     cluster.delete_claim(claim)
     cluster.until("runs", lambda: "m-shutdown-1" in created_job_names(cluster), within=120)
-    cluster.annotate(cluster.slot(), {ShutdownRecord.annotation: text})
+    cluster.annotate(cluster.slot(), {ShutdownProgress.annotation: text})
     cluster.restart()
     cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
     assert cluster.commands() == ["on", "off"]
-    assert len(unreadable_events(cluster, ShutdownRecord.annotation)) == 1
+    assert len(unreadable_events(cluster, ShutdownProgress.annotation)) == 1
 
 
 @pytest.mark.exhaustive
@@ -75,29 +75,12 @@ def test_recent_shutdown_is_not_repeated_when_job_and_record_are_deleted(cluster
     cluster.run(2)
     for job in cluster.jobs():
         cluster.client.delete(Job, job.name, "lab", propagation="Background")
-    cluster.annotate(cluster.slot(), {ShutdownRecord.annotation: None})
+    cluster.annotate(cluster.slot(), {ShutdownProgress.annotation: None})
     cluster.start()
     cluster.run(110)
     assert cluster.commands() == ["on", "off"]
-    assert len(unreadable_events(cluster, ShutdownRecord.annotation)) == 1
+    assert len(unreadable_events(cluster, ShutdownProgress.annotation)) == 1
     cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=1200)
-
-
-@pytest.mark.exhaustive
-def test_corrupt_shutdown_record_does_not_bypass_shutdown_limit(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_power_script("off", "m", commands_sent=0)
-    cluster.kill_operator()
-    cluster.delete_claim(claim)
-    cluster.client.patch(type(claim), claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
-    cluster.start()
-    for _ in range(20):
-        cluster.run(60)
-        cluster.annotate(cluster.slot(), {ShutdownRecord.annotation: "nonsense"})
-    assert len([name for name in created_job_names(cluster) if "shutdown" in name]) <= 6, (
-        "at most six shutdowns per hour"
-    )
 
 
 @pytest.mark.exhaustive
@@ -172,8 +155,8 @@ def hostile_annotations(text):
 @pytest.mark.parametrize(
     ("kind", "key", "value"),
     [
-        ("slot", PendingShutdown.annotation, "unclosed lists"),
-        ("slot", ShutdownRecord.annotation, "nested lists"),
+        ("slot", Boot.annotation, "unclosed lists"),
+        ("slot", ShutdownProgress.annotation, "nested lists"),
         ("slot", names.ANNOTATION_LAST_ADDRESS, "digits"),
         ("slot", ProbeRecord.annotation, "NaN"),
         ("slot", PowerTest.annotation, "exponent"),

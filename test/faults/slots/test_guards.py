@@ -359,16 +359,6 @@ def check_kept_on(cluster, _operation):
     expect_running_machine_to_stay_on(cluster)
 
 
-def check_claim_failed_while_running(cluster, operation):
-    """A machine that the startup Job found on is not shut down when the claim fails."""
-    restart_with(cluster, job_timeout=20, registration_wait=1)
-    cluster.add_machine(on=True, never_boots=True, slot=redfish_slot_spec("m"))
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=10)
-    cluster.run(10)
-    assert created_jobs(cluster, operation) == []
-
-
 def check_mass_failure(cluster, _operation):
     """An unclaimed machine is not shut down just after most machines of its pool went off at once."""
     claims = []
@@ -577,16 +567,6 @@ def check_left_on(cluster, operation):
     expect_no_job(cluster, operation, prepare_standalone_operation(cluster, operation, activityCheck=None))
 
 
-def check_came_up_unclaimed(cluster, operation):
-    """A standalone machine that a person has powered on is not powered off at once."""
-    prepare_standalone_operation(cluster, operation)()
-    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
-    cluster.run(120)
-    cluster.press_power_button()
-    cluster.run(150)
-    assert cluster.power() == "up"
-
-
 def check_address_of_node(cluster, operation):
     """A standalone machine is not powered off once a Node reports its address."""
     cluster.prober.addresses["m"] = "192.0.2.7"
@@ -626,7 +606,6 @@ def check_dependent_running(cluster, operation):
 SCENARIOS = {
     standalone_guards.unprobed: check_unprobed,
     standalone_guards.left_on: check_left_on,
-    standalone_guards.came_up_unclaimed: check_came_up_unclaimed,
     standalone_guards.address_of_node: check_address_of_node,
     mounts.mounted: check_mounted,
     hosts.host_not_ready: check_host_not_ready,
@@ -659,7 +638,6 @@ SCENARIOS = {
     shutdown_guards.powered_on_by_owner: check_powered_on_by_owner,
     shutdown_guards.kubelet_missing: check_kubelet_missing,
     shutdown_guards.kept_on: check_kept_on,
-    shutdown_guards.claim_failed_while_running: check_claim_failed_while_running,
     shutdown_guards.mass_failure: check_mass_failure,
     shutdown_guards.return_grace: check_return_grace,
     shutdown_guards.never_booted: check_never_booted,

@@ -7,7 +7,9 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.node_agent import KubeletTimings
@@ -39,13 +41,13 @@ def wait_until_off(cluster, within=600):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("adopts", [True, False])
-def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, adopts):
+def test_first_boot_is_adopted_or_else_kept_on_like_any_boot_without_a_claim(pool, adopts):
     pool.apply_group(adoptRunningMachines=adopts)
     pool.add_machine(on=True, boot_seconds=3, create_slot=False)
     pool.run(15)
     pool.client.create_json(Node, pool.slot_body("m"), NAMESPACE)
     pool.run(10)
-    assert [claim.spec.request.call for claim in pool.claims()] == (["Adopt"] if adopts else [])
+    assert [claim.spec.request.call for claim in pool.claims()] == ["Adopt" if adopts else "ManualPowerOn"]
 
 
 @pytest.mark.exhaustive
@@ -120,36 +122,31 @@ def test_waiting_claim_never_powers_machine_on(pool):
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("boot_seconds", [3, 300])
-def test_machine_that_returns_after_two_shutdowns_gets_condition_and_no_claim(pool, boot_seconds):
+def test_machine_that_returns_after_two_shutdowns_stays_on_until_it_is_forced_off(pool, boot_seconds):
     pool.apply_group(manualPowerOn={"keepFor": "1m"})
     pool.add_machine(boot_seconds=boot_seconds)
     pool.delete_claim(pool.claim_and_wait_until_ready())
-    wait_until_off(pool)
-    power_on(pool)
-    assert requesting_claims(pool)
-    assert not pool.condition(pool.slot(), "PowersOnByItself")
-    wait_until_off(pool)
-    pool.run(2)
-    pool.press_power_button()
-    pool.until("shut down again", lambda: job_commands(pool).count("off") == 3, within=boot_seconds + 30)
-    assert pool.condition(pool.slot(), "PowersOnByItself")
-
-    pool.run(700)
-    assert not pool.condition(pool.slot(), "PowersOnByItself")
-    power_on(pool)
-    assert requesting_claims(pool)
+    for _ in range(2):
+        wait_until_off(pool)
+        assert not pool.condition(pool.slot(), "PowersOnByItself")
+        power_on(pool)
+    pool.run(900)
+    assert job_commands(pool) == ["on", "off", "off"]
+    assert "unclaim m --force" in pool.condition(pool.slot(), "PowersOnByItself").message
+    claims.keep_off(Actor(pool.client, pool.clock), pool.slot(), None, force=True)
+    wait_until_off(pool, within=60)
 
 
-def test_failed_claim_leaves_machine_on_until_user_deletes_it(cluster):
-    """The machine was already on, for example in a firmware update."""
+def test_failed_boot_causes_no_power_cycle_if_a_person_had_powered_the_machine_on(cluster):
+    """The machine is running a firmware update, for example."""
     cluster.add_machine(on=True, never_boots=True, slot=redfish_slot_spec("m"))
     claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=30)
-    cluster.run(30)
-    assert cluster.condition(cluster.slot(), "NeedsHuman").reason == "LeftRunning"
-    assert job_commands(cluster) == []
-    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-    wait_until_off(cluster, within=30)
+    assert "already on" in cluster.refetch(claim).status.message
+    cluster.run(300)
+    assert (job_commands(cluster), cluster.condition(cluster.slot(), "NeedsHuman").reason) == ([], "LeftRunning")
+    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    wait_until_off(cluster, within=60)
 
 
 @pytest.mark.slow
@@ -163,7 +160,6 @@ def test_owners_machine_rejoins_without_a_power_cycle_after_a_long_network_parti
     cluster.until("the next claim tried a startup", lambda: job_commands(cluster), step=30)
     cluster.set_behaviour("m", kubelet_hung=False)
     cluster.run(60)
-    cluster.client.delete(NodeReclaim, "m", NAMESPACE)  # The partition looks like a suspend.
     cluster.until("ready", lambda: any(claim.phase == "ready" for claim in cluster.claims()), step=10)
     assert job_commands(cluster) == ["on"]
 
@@ -196,19 +192,6 @@ def test_suspend_of_a_machine_whose_clock_is_ahead_is_no_wake(pool, sleep):
 
 
 @pytest.mark.exhaustive
-def test_quick_wake_from_an_undeclared_suspend_survives_a_restart(pool):
-    pool.add_machine(boot_seconds=3, suspends=True)
-    pool.delete_claim(pool.claim_and_wait_until_ready(), "DeletedByHand")
-    wait_until_off(pool)
-    pool.run(12)
-    power_on(pool)
-    pool.restart()
-    pool.run(300)
-    assert [claim.spec.request.call for claim in requesting_claims(pool)] == ["ManualPowerOn"]
-    assert job_commands(pool) == ["on", "off"]
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("stop_seconds", [5, 70])
 def test_graceful_shutdown_is_no_wake_although_the_script_looks_like_a_suspend(cluster, stop_seconds):
     script = cluster.slot_body("m")["spec"]["shutdownPodSpec"]
@@ -227,17 +210,3 @@ def test_node_that_turns_not_ready_just_before_its_suspend_is_no_wake(cluster):
     cluster.call_in_loop(lambda: agent.set_ready(ready=False, message="container runtime is down"))
     cluster.run(200)
     assert (cluster.get(NodeReclaim, "m"), cluster.power()) == (None, "off")
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("slot", [{}, {"killIfCommands": ["game"]}])
-def test_machine_stays_off_and_becomes_available_if_a_late_heartbeat_counted_as_a_wake(slot):
-    with VirtualCluster(timings=Timings(kubelet=KubeletTimings(lease_renew=17))) as cluster:
-        cluster.apply_group(manualPowerOn={"keepFor": "2h"}, nodeObjects="Keep")
-        cluster.add_machine(slot=slot, stop_seconds=70, announce_shutdown=False)
-        cluster.start()
-        cluster.delete_claim(cluster.claim_and_wait_until_ready(), "DeletedByHand")
-        cluster.run(1200)
-        assert "PoweredOnByOwner" in cluster.reasons() or cluster.reasons().count("ClaimCreated") > 1
-        assert (cluster.commands().count("on"), cluster.power()) == (1, "off")
-        cluster.claim_and_wait_until_ready()

@@ -214,30 +214,15 @@ def cut_power_during_freeze(cluster, window_end, **slot):
 
 
 @pytest.mark.slow
-@pytest.mark.matrix
-@pytest.mark.parametrize(
-    ("window_end", "button_at", "operator_is_down", "kept_on_by"),
-    [
-        ("09:05", "09:18", False, "owner"),
-        ("09:05", "09:06", False, "keepFor"),
-        ("09:19", "09:16", False, "keepFor"),
-        ("09:05", "09:06", True, "owner"),
-    ],
-)
-def test_machine_that_is_powered_on_manually_during_freeze_stays_on(
-    cluster, window_end, button_at, operator_is_down, kept_on_by
-):
-    cluster.apply_group(**({"manualPowerOn": {"keepFor": "1h"}} if kept_on_by == "keepFor" else {}))
-    cut_power_during_freeze(cluster, window_end, killIfCommands=["steam"] if kept_on_by == "owner" else None)
-    if operator_is_down:
-        cluster.kill_operator()
-    cluster.advance_to(button_at)
+def test_machine_that_its_owner_powers_on_during_freeze_stays_on(cluster):
+    cut_power_during_freeze(cluster, "09:05", killIfCommands=["steam"])
+    cluster.advance_to("09:18")
     cluster.press_power_button()
     cluster.advance_to("09:21")
     cluster.restart()
     cluster.run(90)
     assert job_commands(cluster) == ["on"]
-    assert (cluster.get(NodeReclaim, "m") is not None) is (kept_on_by == "owner")
+    assert cluster.get(NodeReclaim, "m") is not None
 
 
 @pytest.mark.exhaustive

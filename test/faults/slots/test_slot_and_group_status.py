@@ -12,10 +12,10 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_autoscaler.runtime import MergePatch, Result
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.remembered_node import RememberedNode
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from kube_sandbox.apiserver import Fault
 
 FORGED_STATUS = {
@@ -342,9 +342,9 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
     claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
     assert set(cluster.slot().metadata.annotations) == before | {
         names.ANNOTATION_SHUTDOWN_SEQUENCE,
-        ShutdownRecord.annotation,
-        PendingShutdown.annotation,
-        PowerOnRecord.annotation,
+        ShutdownProgress.annotation,
+        Boot.annotation,
+        PowerOffCommand.annotation,
         RememberedNode.annotation,
     }
     cluster.delete_claim(claim)
@@ -365,7 +365,7 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
             changed |= {(write.group, write.resource)}
     assert changed == WRITABLE_FIELDS.keys()
     kept = cluster.slot().metadata.annotations
-    assert json.loads(kept[ShutdownRecord.annotation]).keys() <= {
+    assert json.loads(kept[ShutdownProgress.annotation]).keys() <= {
         "recentShutdownTimes",
         "jobName",
         "claimUid",
@@ -373,8 +373,9 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
     }
     assert set(kept) == before | {
         names.ANNOTATION_SHUTDOWN_SEQUENCE,
-        ShutdownRecord.annotation,
-        PowerOnRecord.annotation,
+        ShutdownProgress.annotation,
+        Boot.annotation,
+        PowerOffCommand.annotation,
         RememberedNode.annotation,
     }, "only the history remains"
 

@@ -15,7 +15,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 pytestmark = pytest.mark.faults
 
@@ -161,7 +161,7 @@ def shutdown_job_ends_after_machine_is_off(cluster):
     cluster.start()
     cluster.run(2)
     assert not is_locked(cluster)
-    assert "endedAt" in cluster.slot().metadata.annotations[ShutdownRecord.annotation]
+    assert "endedAt" in cluster.slot().metadata.annotations[ShutdownProgress.annotation]
 
 
 def expect_shutdown_warning(cluster, reason, within):

@@ -47,7 +47,7 @@ def test_machine_that_is_off_is_powered_on_first(cluster, slot, commands):
 
 def test_running_machine_without_shutdown_does_not_pass_after_a_short_outage(cluster):
     cluster.add_standalone_machine(slot=NO_SHUTDOWN, on=True)
-    cluster.run(90)
+    cluster.run(700)  # The idle timeout after its first boot.
     with pytest.raises(CommandError, match="Suspend the machine"):
         run_power_test(cluster)
     cluster.prober.silent.add("m")

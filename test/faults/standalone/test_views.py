@@ -164,7 +164,7 @@ STATES = {
         [ON, "use", "unclaim m --timeout 30s", "unclaim m --force --wait"],
         ["timed out .* in use: smbd", "output: .* m is off"],
     ),
-    "powered on manually": (CHECKED, ["press button", 130], ["explain: .* at least until .*09:12", "keep-off m --for"]),
+    "powered on manually": (CHECKED, ["press button", 130], ["status: .* a manual power-on, until .*09:12"]),
     "no check, claimed": (
         NO_CHECK,
         ["claim m --for 1h --wait"],
@@ -314,7 +314,7 @@ def test_doctor_reports_address_of_a_node(cluster):
 def test_doctor_names_the_probe_if_machine_keeps_coming_up(cluster, slot, pool, waker, warns):
     cluster.apply_group(**pool)
     cluster.add_standalone_machine(slot=slot, boot_seconds=2, stop_seconds=1)
-    for _ in range(3):
+    for _ in range(2):
         assert "magic packet" not in str(doctor(cluster))
         cluster.run(600 if waker == "person" else 20)
         run_cli(cluster, ON) if waker == "claim" else cluster.press_power_button()

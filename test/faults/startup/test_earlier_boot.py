@@ -9,7 +9,7 @@ from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.boot_record import Boot
 
 pytestmark = pytest.mark.faults
 
@@ -90,7 +90,7 @@ def test_newer_claim_does_not_wait_for_a_job_that_was_never_unsuspended(cluster)
 
 def test_script_is_not_repeated_if_the_pending_shutdown_annotation_is_removed(cluster):
     claim = supersede_during_boot(cluster)
-    cluster.annotate(cluster.slot(), {PendingShutdown.annotation: None})
+    cluster.annotate(cluster.slot(), {Boot.annotation: None})
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
     assert cluster.commands() == ["on"]
 

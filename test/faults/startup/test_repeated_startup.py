@@ -342,12 +342,14 @@ def test_machine_that_a_user_boots_after_failed_wakes_stays_on_only_for_a_waitin
 @exhaustive
 @pytest.mark.parametrize("node_objects", ["Delete", "Keep"])
 @pytest.mark.parametrize("has_owner", [False, True])
-def test_waiting_pod_gets_a_machine_with_a_broken_startup_unless_its_owner_boots_it(cluster, node_objects, has_owner):
+def test_waiting_pod_gets_a_machine_that_a_user_boots_soon_after_its_startup_has_failed(
+    cluster, node_objects, has_owner
+):
     break_startup_script(cluster, {"killIfCommands": ["game"] * has_owner}, node_objects=node_objects)
     cluster.press_power_button()
     cluster.run(60)
-    assert (cluster.power(), any(claim.phase == "ready" for claim in cluster.claims())) == ("up", not has_owner)
-    assert has_owner or scheduled_on(cluster)
+    assert (cluster.power(), any(claim.phase == "ready" for claim in cluster.claims())) == ("up", True)
+    assert scheduled_on(cluster)
 
 
 @exhaustive
@@ -555,6 +557,9 @@ def test_failed_boot_is_followed_by_a_power_cycle_only_if_a_device_controls_the_
 @pytest.mark.parametrize(("owner_boots", "loses_power"), [(True, True), (True, False), (False, True)])
 def test_machine_with_an_owner_is_reclaimed_only_if_it_still_runs_the_owners_boot(cluster, owner_boots, loses_power):
     cluster.add_machine(slot=redfish_slot_spec("m") | {"killIfCommands": ["game"]}, on=owner_boots)
+    cluster.kill_operator()
+    cluster.run(60)
+    cluster.start()
     claim_until_ready(cluster)
     if loses_power:
         cut_power(cluster)

@@ -41,22 +41,15 @@ def test_kept_node_gets_the_whole_time_to_register_after_the_startup_job_is_gone
 
 
 @pytest.mark.parametrize("user_resumes", [False, True])
-def test_machine_returns_after_its_node_was_deleted_during_a_manual_suspend(cluster, user_resumes):
+def test_node_is_kept_if_a_manual_suspend_comes_just_before_the_power_off(cluster, user_resumes):
     cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=20, suspends=True, stop_seconds=1)
     cluster.claim_and_wait_until_ready()
     cluster.press_power_button()
     cluster.run(5)
     run_cli(cluster, "unclaim m --force")
-    cluster.until("the Node is deleted", lambda: cluster.node() is None, within=120)
-    cluster.set_behaviour("m", suspends=False)
-    if user_resumes:  # The user may be working, so the power cycle needs their command.
-        run_cli(cluster, "keep-off m --undo")
+    cluster.run(120)
+    if user_resumes:
         cluster.press_power_button()
-        cluster.run(600)
-        run_cli(cluster, "claim m")
-        cluster.run(600)
-        assert "unclaim m --force" in cluster.condition(cluster.slot(), "NeedsHuman").message
-        run_cli(cluster, "unclaim m --force --wait")
     run_cli(cluster, "claim m")
-    cluster.until("ready", lambda: any(claim.phase == "ready" for claim in cluster.claims()), within=480, step=10)
-    assert cluster.commands() == ["on", "off", "on", "off", "on"]
+    cluster.until("ready", lambda: any(claim.phase == "ready" for claim in cluster.claims()), within=90, step=5)
+    assert cluster.commands() == ["on", "off", "on"]

@@ -11,9 +11,9 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.lock import read_lock
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 STARTUP_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
 PAST_ALL_TIMEOUTS = 1500
@@ -229,7 +229,7 @@ def test_claim_keeps_waiting_when_pending_shutdown_is_damaged(cluster):
     start_machine_without_slot(cluster)
     claim = create_slot_and_claim(cluster)
     cluster.run(30)
-    cluster.annotate(cluster.slot(), {PendingShutdown.annotation: "nonsense"})
+    cluster.annotate(cluster.slot(), {Boot.annotation: "nonsense"})
     cluster.run(30)
     assert_waits(cluster, claim)
 
@@ -245,4 +245,4 @@ def test_claim_deleted_just_after_slot_was_locked_leaves_no_lock_or_pending_shut
     cluster.run(10)
     assert hook.triggered
     assert read_lock(cluster.slot()) is None
-    assert not PendingShutdown.read(cluster.slot()).is_pending
+    assert not Boot.read(cluster.slot()).claim_uid

@@ -311,7 +311,6 @@ FULL_OBJECTS = [
             message="Job w1-startup",
             attempt=2,
             node_name="node-1.lan",
-            inherited_pending_shutdown=True,
             job_name="w1-startup",
             shutdown_attempts=1,
             last_shutdown_attempt_at=TIMESTAMP,

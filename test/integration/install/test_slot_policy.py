@@ -19,9 +19,9 @@ RECORDS = {
     f"{names.GROUP}/{name}": "from the operator"
     for name in (
         "remembered-node",
-        "power-on-record",
-        "pending-shutdown",
-        "shutdown-record",
+        "boot",
+        "power-off-command",
+        "shutdown-progress",
         "last-reclaim",
         "power-devices",
         "shared-devices",

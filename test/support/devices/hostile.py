@@ -36,7 +36,7 @@ def leaked(text):
 
 
 def echo(*received):
-    return " ".join([MARK, '\x1b[2J ","alreadyOn":true,"x":"', *map(str, received), MARK])
+    return " ".join([MARK, '\x1b[2J ","unchanged":true,"x":"', *map(str, received), MARK])
 
 
 def _replace_values(value, key, text):

@@ -19,8 +19,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.runtime import ApiError, MergePatch
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     import random
@@ -69,7 +69,7 @@ class ChaosMonkey:
 
     Attributes:
         action_log: Descriptions of the actions so far, for failure messages.
-        lost_shutdown_records: Slots whose shutdown record was removed or corrupted.
+        lost_shutdown_records: Slots whose progress record was removed or corrupted.
         denials: (start, end, request description) of each period of denials.
         denied_count: The number of denied requests.
     """
@@ -150,7 +150,7 @@ class ChaosMonkey:
 
     def delete_job(self, slot: str) -> str:
         job = self._pick_job(slot, lambda _: True)
-        if job is None or ShutdownRecord.annotation not in self._annotations(slot):
+        if job is None or ShutdownProgress.annotation not in self._annotations(slot):
             return ""
         propagation = self._rng.choice(("Background", "Orphan"))
         self._cluster.client.delete(Job, job.name, _NAMESPACE, propagation=propagation)
@@ -206,12 +206,12 @@ class ChaosMonkey:
     def corrupt_annotation(self, slot: str) -> str:
         keys = [key for key in self._annotations(slot) if key.startswith(_OUR_PREFIXES)]
         if not self._can_lose_pending_shutdown(slot):
-            keys = [key for key in keys if key != PendingShutdown.annotation]
+            keys = [key for key in keys if key != Boot.annotation]
         if not keys:
             return ""
         key = self._rng.choice(keys)
         value = self._rng.choice((None, "nonsense"))
-        if key == ShutdownRecord.annotation:
+        if key == ShutdownProgress.annotation:
             self.lost_shutdown_records.add(slot)
         self._annotate(slot, {key: value})
         return f"{key} is {'removed' if value is None else 'corrupted'}"
@@ -273,8 +273,7 @@ class ChaosMonkey:
         return dict(self._cluster.slot(slot).metadata.annotations)
 
     def _has_pending_shutdown(self, slot: str) -> bool:
-        pending = PendingShutdown.read(self._cluster.slot(slot))
-        return pending is not None and pending.is_pending
+        return bool(Boot.read(self._cluster.slot(slot)).claim_uid)
 
     def _can_lose_pending_shutdown(self, slot: str) -> bool:
         return not self._has_pending_shutdown(slot) or any(claim.committed for claim in self._claims(slot))

@@ -129,7 +129,6 @@ SINGLE_WRITER_FIELDS = (
     "displayStatus",
     "drainTimeout",
     "finishedAt",
-    "inheritedPendingShutdown",
     "lastClaim",
     "lastScaleAt",
     "lastShutdownAttemptAt",

@@ -1,7 +1,7 @@
 """Reasons why a slot cannot be claimed."""
 
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.power_test import PowerTest
 
 
@@ -12,11 +12,11 @@ def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings)
 
     unreachable = make.node("Unknown", "NodeStatusUnknown")
     gone = make.claim(phase="failed", reason="MachineGone", committed=True)
-    assert causes(claims=[gone], jobs=[make.job("startup", "Complete")], node=unreachable) == []
-    assert causes(claims=[gone], node=make.node("Unknown", "NodeStatusNeverUpdated")) == [ObstacleKind.SHUTDOWN_PENDING]
-    assert causes(make.slot(metadata={"annotations": {PendingShutdown.annotation: "{}"}})) == [
-        ObstacleKind.SHUTDOWN_PENDING
-    ]
+    powered_on = make.slot(metadata={"annotations": Boot(claim_uid=gone.uid).to_annotation()})
+    never_updated = make.node("Unknown", "NodeStatusNeverUpdated")
+    assert causes(powered_on, claims=[gone], jobs=[make.job("startup", "Complete")], node=unreachable) == []
+    assert causes(powered_on, claims=[gone], node=never_updated) == [ObstacleKind.SHUTDOWN_PENDING]
+    assert causes(powered_on) == [ObstacleKind.SHUTDOWN_PENDING]
     assert causes(make.slot(metadata={"annotations": {PowerTest.annotation: "{}"}})) == [ObstacleKind.POWER_CYCLE_TEST]
     assert causes(make.slot(metadata={"deletionTimestamp": make.now})) == [ObstacleKind.DELETING]
     assert causes(claims=[make.claim()], reclaimed=True, same_node_slots=["b"]) == [

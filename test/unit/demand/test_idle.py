@@ -23,7 +23,7 @@ from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.slot.power_test import PowerTest
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 SAFE = names.ANNOTATION_SAFE_TO_EVICT
@@ -98,7 +98,7 @@ def pdb(allowed, name="pdb", app="web", metadata=None):
 
 def exhausted_by_other_drain(minutes):
     """Machine "busy" has been draining for ten minutes, and the budget has allowed no eviction for `minutes`."""
-    record = ShutdownRecord(drain_started_at=NOW - timedelta(minutes=10))
+    record = ShutdownProgress(drain_started_at=NOW - timedelta(minutes=10))
     condition = {"type": "DisruptionAllowed", "status": "False", "lastTransitionTime": ago(minutes)}
     budget = make(PodDisruptionBudget, "pdb", spec={"selector": {}}, status={"conditions": [condition]})
     return [pod(), budget, slot("busy", annotations=record.to_annotation())]

@@ -1,6 +1,5 @@
 """Repair of operator-owned slot annotations that are missing or corrupt."""
 
-import json
 from datetime import timedelta
 
 import pytest
@@ -8,7 +7,7 @@ import pytest
 from homelab_api import names
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, shutdown_sequence
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 GARBAGE = ["", " ", "nan", "-1", "²", "9" * 5000, "999999999", "1.5", "[]", "null", "a\x1b[31m"]
 
@@ -35,7 +34,7 @@ def repaired_values(found):
 
 @pytest.mark.parametrize("text", [None, *GARBAGE, "2"])
 def test_sequence_number_is_raised_to_highest_job_number(make_snapshot, make_shutdown_job, settings, text):
-    annotations = {ShutdownRecord.annotation: "{}"}
+    annotations = {ShutdownProgress.annotation: "{}"}
     if text is not None:
         annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] = text
     found = find_repairs(
@@ -62,10 +61,10 @@ def test_unrelated_job_names_do_not_affect_sequence_number(make_snapshot, make, 
     "annotations",
     [
         {},
-        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "7", ShutdownRecord.annotation: "{}"},
-        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "12", ShutdownRecord.annotation: "{}"},
-        {ShutdownRecord.annotation: ShutdownRecord().serialize()},
-        {ShutdownRecord.annotation: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "7", ShutdownProgress.annotation: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "12", ShutdownProgress.annotation: "{}"},
+        {ShutdownProgress.annotation: ShutdownProgress().serialize()},
+        {ShutdownProgress.annotation: "{}"},
     ],
 )
 def test_valid_annotations_are_not_repaired(make_snapshot, settings, annotations):
@@ -91,46 +90,15 @@ def test_valid_annotations_are_not_repaired(make_snapshot, settings, annotations
     ],
     ids=lambda text: text[:24],
 )
-def test_corrupt_shutdown_record_is_rebuilt_from_jobs(make_snapshot, make_shutdown_job, settings, make, text):
-    jobs = (
-        make_shutdown_job(1, -500, owner="uid-worker-01", end="Failed"),
-        make_shutdown_job(2, -300, owner="uid-worker-01", end="Failed"),
-        make_shutdown_job(3, -100, owner="uid-worker-01"),
-    )
-    annotations = {ShutdownRecord.annotation: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
-    (found,) = find_repairs(make_snapshot(annotations, jobs=jobs), settings)
-    record = ShutdownRecord.parse(found.value)
-    assert len(record.recent_shutdown_times) == 3
-    assert record.job_name == "worker-01-shutdown-3"
-    assert record.in_progress
+def test_corrupt_shutdown_progress_is_reset_and_running_job_is_still_monitored(
+    make_snapshot, make_shutdown_job, settings, text
+):
+    job = make_shutdown_job(3, -100, owner="uid-worker-01")
+    annotations = {ShutdownProgress.annotation: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
+    (found,) = find_repairs(make_snapshot(annotations, jobs=[job]), settings)
+    assert ShutdownProgress.parse(found.value) == ShutdownProgress()
     assert found.message.isprintable()
-
-
-def test_missing_record_is_rebuilt_if_sequence_number_or_job_exists(make_snapshot, make_shutdown_job, settings):
-    number = {names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
-    (found,) = find_repairs(make_snapshot(number, jobs=(make_shutdown_job(3, -100, owner="uid-worker-01"),)), settings)
-    record = ShutdownRecord.parse(found.value)
-    assert record.job_name == record.last_attempt_job_name == "worker-01-shutdown-3"
-    assert record.in_progress is True
-    assert "is missing" in found.message
-    found = find_repairs(make_snapshot({}, jobs=(make_shutdown_job(3, -100),)), settings)
-    assert repaired_values(found)[names.ANNOTATION_SHUTDOWN_SEQUENCE] == "3"
-    assert ShutdownRecord.parse(repaired_values(found)[ShutdownRecord.annotation]).job_name == "worker-01-shutdown-3"
-
-
-@pytest.mark.parametrize("job_numbers", [(), (2,)])
-def test_rebuilt_record_ends_now_if_latest_job_is_gone(make_snapshot, make_shutdown_job, settings, job_numbers):
-    snapshot = make_snapshot(
-        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}, jobs=[make_shutdown_job(n, -900, end="Failed") for n in job_numbers]
-    )
-    (found,) = find_repairs(snapshot, settings)
-    assert ShutdownRecord.parse(found.value).ended_at == snapshot.now.replace(microsecond=0)
-
-
-def test_rebuilt_record_of_finished_job_is_closed(make_snapshot, make_shutdown_job, settings):
-    annotations = {ShutdownRecord.annotation: "gone", names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
-    (found,) = find_repairs(make_snapshot(annotations, jobs=(make_shutdown_job(3, -100, end="Complete"),)), settings)
-    assert not json.loads(found.value).get("inProgress", False)
+    assert make_snapshot(annotations | repaired_values([found]), jobs=[job]).unrecorded_shutdown_job == job
 
 
 @pytest.mark.parametrize("text", ["", "tomorrow", "2031-01-01", "9999-12-31T23:59:59Z", "far"])
@@ -157,73 +125,21 @@ def test_abandon_annotation_with_unknown_uid_is_reported(make_snapshot, make, te
         assert snapshot.slot.uid in found.message
 
 
-def rebuilt_record(make_snapshot, settings, number, *jobs):
-    annotations = {names.ANNOTATION_SHUTDOWN_SEQUENCE: str(number)}
-    found = repaired_values(find_repairs(make_snapshot(annotations, jobs=jobs), settings))
-    return ShutdownRecord.parse(found[ShutdownRecord.annotation])
-
-
-def test_rebuilt_record_counts_recent_jobs_and_attempts_without_claim(make_snapshot, make_shutdown_job, settings, make):
-    """Start times cover the last hour and exclude the future. Attempts count only Jobs that the slot owns."""
-    jobs = [
-        make_shutdown_job(5, 1),
-        make_shutdown_job(4, 0, end="Failed"),
-        make_shutdown_job(3, -20, owner="uid-worker-01", end="Failed"),
-        make_shutdown_job(2, -3600, owner="uid-worker-01", end="Failed"),
-        make_shutdown_job(1, -3601, owner="uid-worker-01", end="Failed"),
-    ]
-    assert rebuilt_record(make_snapshot, settings, 5, *jobs) == ShutdownRecord(
-        recent_shutdown_times=(make.at(-20), make.at(0)),
-        attempts=3,
-        last_attempt_at=make.at(-20),
-        last_attempt_job_name="worker-01-shutdown-3",
-        job_name="worker-01-shutdown-5",
-        claim_uid="uid-c",
-        in_progress=True,
-    )
-
-
-@pytest.mark.parametrize(
-    ("number", "end", "ended"),
-    [
-        (3, "Complete", -50),
-        (3, "Failed", -50),
-        (3, None, None),
-        (2, "Failed", -50),
-        (4, "Complete", 0),
-        (4, None, None),
-    ],
-)
-def test_rebuilt_record_ends_with_last_job_or_now_if_later_job_is_gone(
-    make_snapshot, settings, make, number, end, ended
-):
-    """The only Job has number 3 and ends at -50. A sequence number of 4 means that a later Job is gone."""
-    job = make.job("shutdown", end, name="worker-01-shutdown-3", created=-100, ended=-50)
-    assert rebuilt_record(make_snapshot, settings, number, job).ended_at == (None if ended is None else make.at(ended))
-
-
-def test_rebuilt_record_names_newest_job_regardless_of_name_order(make_snapshot, make_shutdown_job, settings):
-    jobs = make_shutdown_job(9, -100, end="Failed"), make_shutdown_job(10, -50)
-    assert rebuilt_record(make_snapshot, settings, 10, *jobs).job_name == "worker-01-shutdown-10"
-
-
-def test_rebuilt_record_of_first_shutdown_without_job_ends_now(make_snapshot, settings, make):
-    assert rebuilt_record(make_snapshot, settings, 1) == ShutdownRecord(ended_at=make.now)
-
-
 @pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0), ("100000001", 0)])
 def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, make_shutdown_job, settings, text, number):
-    annotations = {ShutdownRecord.annotation: "{}", names.ANNOTATION_SHUTDOWN_SEQUENCE: text}
+    annotations = {ShutdownProgress.annotation: "{}", names.ANNOTATION_SHUTDOWN_SEQUENCE: text}
     assert shutdown_sequence(make_snapshot(annotations).slot) == number
     found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(text)]), settings)
     assert repaired_values(found) == ({} if number else {names.ANNOTATION_SHUTDOWN_SEQUENCE: "0"})
 
 
-@pytest.mark.parametrize(("text", "quoted"), [(None, "is missing,"), ("oops", 'has the invalid value "oops",')])
-def test_repair_message_quotes_the_old_value(make_snapshot, make_shutdown_job, settings, text, quoted):
-    annotations = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQUENCE, ShutdownRecord.annotation], text) if text else {}
+@pytest.mark.parametrize(
+    ("text", "quoted", "repairs"), [(None, "is missing,", 1), ("oops", 'has the invalid value "oops",', 2)]
+)
+def test_repair_message_quotes_the_old_value(make_snapshot, make_shutdown_job, settings, text, quoted, repairs):
+    annotations = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQUENCE, ShutdownProgress.annotation], text) if text else {}
     found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(1)]), settings)
-    assert [quoted in repair.message for repair in found] == [True, True]
+    assert [quoted in repair.message for repair in found] == [True] * repairs
 
 
 def test_unknown_uid_in_the_abandon_annotation_of_a_claim_is_reported(make_snapshot, make):

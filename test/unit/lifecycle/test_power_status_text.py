@@ -12,7 +12,8 @@ from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
 from homelab_autoscaler.phase.decision_table import RULES
 from homelab_autoscaler.phase.observation import Heartbeat
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.power_off_command import Failure, Outcome, PowerOffCommand
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
@@ -28,8 +29,6 @@ def make_snapshot(
     heartbeat=Heartbeat.UNKNOWN,
     *,
     claim=None,
-    jobs=(),
-    powered_on_at=None,
     last_claim=None,
     power_unknown=False,
 ):
@@ -37,13 +36,10 @@ def make_snapshot(
     node = None if ready is None else make.node(ready)
     if ready == "":
         node.status.conditions.clear()
-    claims = []
-    if claim:
-        power_request = {"powerRequestedAt": make.at(powered_on_at).isoformat()} if powered_on_at is not None else {}
-        claims = [make.claim(phase=claim, committed=True, **power_request)]
+    claims = [make.claim(phase=claim, committed=True)] if claim else []
     status = {"lastClaim": last_claim, "conditions": POWER_UNKNOWN_CONDITIONS if power_unknown else []}
     slot = Node.from_json({**make.slot().to_json(), "status": status})
-    return make.snapshot(*claims, node=node, heartbeat=heartbeat, jobs=jobs, slot=slot)
+    return make.snapshot(*claims, node=node, heartbeat=heartbeat, slot=slot)
 
 
 @pytest.mark.parametrize(
@@ -86,10 +82,12 @@ def test_power_status_follows_node_heartbeat_and_last_claim(make, power, scenari
     assert wording.power_from_snapshot(make_snapshot(make, **scenario)) is power
 
 
-@pytest.mark.parametrize(("powered_on_at", "power"), [(-10, KnownPower.OFF), (10, KnownPower.NO_HEARTBEAT)])
-def test_shutdown_before_last_startup_does_not_prove_power_off(make, powered_on_at, power):
-    jobs = [make.job("shutdown", "Complete", ended=0)]
-    found = make_snapshot(make, "Unknown", Heartbeat.STOPPED, claim="failed", jobs=jobs, powered_on_at=powered_on_at)
+@pytest.mark.parametrize(("started_again", "power"), [(False, KnownPower.OFF), (True, KnownPower.NO_HEARTBEAT)])
+def test_shutdown_before_last_startup_does_not_prove_power_off(make, started_again, power):
+    claim = make.claim(phase="failed", committed=True)
+    boot, command = Boot(claim_uid=claim.uid if started_again else ""), PowerOffCommand(Outcome.SENT, make.now)
+    slot = make.slot(metadata={"annotations": boot.to_annotation() | command.to_annotation()})
+    found = make.snapshot(claim, node=make.node("Unknown"), heartbeat=Heartbeat.STOPPED, slot=slot)
     assert wording.power_from_snapshot(found) is power
 
 
@@ -192,10 +190,10 @@ def test_kubelet_reason_and_message_are_truncated(make):
 
 
 def test_unconfirmed_shutdown_names_the_cause():
-    assert wording.describe_unconfirmed_shutdown(ShutdownRecord()).startswith("every shutdown Job failed, ")
-    assert wording.describe_unconfirmed_shutdown(
-        ShutdownRecord(sent_no_command=True, unreachable=True, last_error="ssh")
-    ).startswith("the shutdown Job could not reach the machine (ssh), ")
+    assert wording.describe_unconfirmed_shutdown(PowerOffCommand()).startswith("every shutdown Job failed, ")
+    assert wording.describe_unconfirmed_shutdown(PowerOffCommand(failure=Failure.UNREACHABLE, error="ssh")).startswith(
+        "the shutdown Job could not reach the machine (ssh), "
+    )
 
 
 @pytest.mark.parametrize(("condition_type", "status"), [("PowerUnknown", "False"), ("Usable", "True")])

@@ -1,11 +1,11 @@
-"""What a slot's snapshot derives from its claims, Jobs and Node. Times are seconds relative to `make.now`."""
+"""What a slot's snapshot derives from its records and objects. Times are seconds relative to `make.now`."""
 
 import json
 from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from harness.builders import timestamp_at
+from harness.builders import NOW, timestamp_at
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -30,9 +30,34 @@ from homelab_autoscaler.phase import (
 )
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.power_off_command import Failure, Outcome, PowerOffCommand
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
+
+CLAIM_UID = "uid-worker-01-7f4b9c00"
+SENT = PowerOffCommand(Outcome.SENT, NOW)
+FAILED = PowerOffCommand(Outcome.UNKNOWN, NOW, error="no route")
+REFUSED = PowerOffCommand(refused_at=NOW)
+UNREACHABLE = PowerOffCommand(refused_at=NOW, failure=Failure.UNREACHABLE)
+
+
+def slot_with(make, progress=None, *records, grace_until=None, reclaimed=False, **fields):
+    """Return a slot with progress fields, other records, a return grace period or a handled reclaim."""
+    annotations = {record.annotation: record.serialize() for record in records if record}
+    if progress:
+        annotations[ShutdownProgress.annotation] = json.dumps(progress)
+    if grace_until:
+        annotations[names.ANNOTATION_RETURN_UNTIL] = timestamp_at(grace_until)
+    if reclaimed:
+        annotations[LastReclaim.annotation] = json.dumps({"reclaimUid": "uid-r"})
+    return make.slot(metadata={"annotations": annotations}, **fields)
+
+
+def slot_after(make, command, claim_uid=CLAIM_UID):
+    """Return a slot whose shutdown Job has ended at time 0. Only a success ends the pending shutdown."""
+    boot = Boot(since=make.at(-3600), claim_uid="" if command.succeeded else claim_uid)
+    return slot_with(make, {"claimUid": claim_uid, "endedAt": timestamp_at(0)}, boot, command)
 
 
 def rejection_reason(snapshot, operation, claim_uid, job):
@@ -124,30 +149,28 @@ def test_invalid_return_annotation_gives_no_grace_period(make, text):
 
 def test_shutdown_is_repeated_only_after_two_minute_wait(make):
     claim = make.claim(phase="ready", committed=True, deleting=True)
-    jobs = [make.job("shutdown", "Complete", ended=0)]
-    early = make.snapshot(claim, node=make.node(), jobs=jobs, at=119)
-    late = make.snapshot(claim, node=make.node(), jobs=jobs, at=120)
+    early = make.snapshot(claim, node=make.node(), slot=slot_after(make, SENT), at=119)
+    late = make.snapshot(claim, node=make.node(), slot=slot_after(make, SENT), at=120)
     assert state(early.decision_input()) == MachineState.SHUTTINGDOWN
     assert next_event(early.decision_input()) is None
     assert state(late.decision_input()) == MachineState.READY
     assert next_event(late.decision_input()) == Operation.SHUTDOWN_NODE
 
 
-@pytest.mark.parametrize("end", ["Complete", "Failed"])
-def test_shutdown_is_not_repeated_at_once_when_power_off_is_unconfirmed(make, end):
+@pytest.mark.parametrize("command", [SENT, FAILED], ids=["sent", "failed"])
+def test_shutdown_is_not_repeated_at_once_when_power_off_is_unconfirmed(make, command):
     claim = make.claim(phase="ready", committed=True, deleting=True)
     for node, heartbeat in ((make.node("False"), Heartbeat.ALIVE), (None, Heartbeat.NOT_FOUND)):
-        jobs = [make.job("shutdown", end, ended=0)]
-        snapshot = make.snapshot(claim, node=node, jobs=jobs, heartbeat=heartbeat, at=1)
+        snapshot = make.snapshot(claim, node=node, slot=slot_after(make, command), heartbeat=heartbeat, at=1)
         assert next_event(snapshot.decision_input()) is None
-    failed = make.snapshot(claim, jobs=[make.job("shutdown", "Failed", ended=0)], heartbeat=Heartbeat.NOT_FOUND, at=120)
+    failed = make.snapshot(claim, slot=slot_after(make, FAILED), heartbeat=Heartbeat.NOT_FOUND, at=120)
     assert next_event(failed.decision_input()) is Operation.SHUTDOWN_NODE
 
 
 def test_new_claim_starts_powered_off_machine_without_waiting(make):
-    jobs = [make.job("shutdown", "Complete", owner="uid-slot", ended=0)]
+    slot = slot_after(make, SENT, claim_uid="")
     assert (
-        next_event(make.snapshot(make.claim(phase="pending"), jobs=jobs, at=1).decision_input()) is Operation.START_NODE
+        next_event(make.snapshot(make.claim(phase="pending"), slot=slot, at=1).decision_input()) is Operation.START_NODE
     )
 
 
@@ -161,7 +184,7 @@ def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
 
 def test_machine_without_node_is_confirmed_off_after_shutdown_job(make):
     claim = make.claim(phase="booting", committed=True, deleting=True)
-    snapshot = make.snapshot(claim, jobs=[make.job("shutdown", "Complete")], heartbeat=Heartbeat.NOT_FOUND)
+    snapshot = make.snapshot(claim, slot=slot_after(make, SENT), heartbeat=Heartbeat.NOT_FOUND)
     assert can_finalize_claim(snapshot.decision_input())
 
 
@@ -174,15 +197,15 @@ def test_deleted_node_object_does_not_prove_power_off(make):
 
 def test_power_off_is_confirmed_only_after_heartbeat_stops(make):
     claim = make.claim(phase="ready", committed=True, deleting=True)
-    jobs = [make.job("shutdown", "Complete")]
+    slot = slot_after(make, SENT)
     assert not can_finalize_claim(
-        make.snapshot(claim, node=make.node("False"), jobs=jobs, heartbeat=Heartbeat.UNKNOWN).decision_input()
+        make.snapshot(claim, node=make.node("False"), slot=slot, heartbeat=Heartbeat.UNKNOWN).decision_input()
     )
     assert can_finalize_claim(
-        make.snapshot(claim, node=make.node("False"), jobs=jobs, heartbeat=Heartbeat.STOPPED).decision_input()
+        make.snapshot(claim, node=make.node("False"), slot=slot, heartbeat=Heartbeat.STOPPED).decision_input()
     )
     assert not can_finalize_claim(
-        make.snapshot(claim, node=make.node("Unknown"), jobs=jobs, heartbeat=Heartbeat.UNKNOWN).decision_input()
+        make.snapshot(claim, node=make.node("Unknown"), slot=slot, heartbeat=Heartbeat.UNKNOWN).decision_input()
     )
 
 
@@ -245,35 +268,17 @@ def test_kubelet_that_has_registered_but_has_no_lease_yet_is_not_off(make):
 
 
 def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
-    jobs = [make.job("shutdown", "Complete", owner="uid-slot", ended=0)]
+    slot = slot_after(make, SENT, claim_uid="")
     claim = make.claim(phase="pending")
-    assert next_event(make.snapshot(claim, node=make.node("False"), jobs=jobs, at=119).decision_input()) is None
+    assert next_event(make.snapshot(claim, node=make.node("False"), slot=slot, at=119).decision_input()) is None
     assert (
-        next_event(make.snapshot(claim, node=make.node("False"), jobs=jobs, at=120).decision_input())
+        next_event(make.snapshot(claim, node=make.node("False"), slot=slot, at=120).decision_input())
         is Operation.START_NODE
     )
     assert (
-        next_event(make.snapshot(claim, node=make.node("Unknown"), jobs=jobs, at=1).decision_input())
+        next_event(make.snapshot(claim, node=make.node("Unknown"), slot=slot, at=1).decision_input())
         is Operation.START_NODE
     )
-
-
-CLAIM_UID = "uid-worker-01-7f4b9c00"
-
-
-def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None, reclaimed=False, **fields):
-    """Return a slot with a shutdown record, a completed shutdown, a return grace period or a handled reclaim."""
-    annotations = {}
-    if shutdown_record:
-        annotations[ShutdownRecord.annotation] = json.dumps(shutdown_record)
-    if shut_down_at:
-        completed = {"pendingSince": timestamp_at(-9000), "completedAt": timestamp_at(shut_down_at)}
-        annotations[PendingShutdown.annotation] = json.dumps(completed)
-    if grace_until:
-        annotations[names.ANNOTATION_RETURN_UNTIL] = timestamp_at(grace_until)
-    if reclaimed:
-        annotations[LastReclaim.annotation] = json.dumps({"reclaimUid": "uid-r"})
-    return make.slot(metadata={"annotations": annotations}, **fields)
 
 
 def node_since(status, changed, created=-3600):
@@ -284,7 +289,7 @@ def node_since(status, changed, created=-3600):
 
 
 @pytest.mark.parametrize(
-    ("shutdown_record", "job", "attempted_at", "pending"),
+    ("command", "job", "attempted_at", "pending"),
     [
         (None, None, None, True),
         (None, None, -119, True),
@@ -294,20 +299,17 @@ def node_since(status, changed, created=-3600):
         (None, {"end": None}, -500, True),
         (None, {"end": "Failed", "owner": "other"}, None, True),
         (None, {"end": "Failed", "kind": "startup"}, None, True),
-        ({"sentNoCommand": True, "claimUid": CLAIM_UID}, {"end": "Failed"}, None, True),
-        ({"sentNoCommand": True}, {"end": "Failed"}, None, True),
-        ({"sentNoCommand": True, "claimUid": "other"}, {"end": "Failed"}, None, False),
-        ({"sentNoCommand": True, "claimUid": CLAIM_UID, "unreachable": True}, {"end": "Failed"}, None, False),
+        (FAILED, {"end": "Failed"}, None, False),
+        (REFUSED, {"end": "Failed"}, None, True),
+        (UNREACHABLE, {"end": "Failed"}, None, False),
     ],
 )
-def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(
-    make, shutdown_record, job, attempted_at, pending
-):
+def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(make, command, job, attempted_at, pending):
     """The shutdown is pending until a Job of this claim has tried the machine or the last try is 120 s old."""
     status = {"lastShutdownAttemptAt": attempted_at and timestamp_at(attempted_at)}
     claim = make.claim(phase="ready", committed=True, deleting=True, **status)
     jobs = [make.job(**job)] if job else []
-    slot = slot_with(make, shutdown_record)
+    slot = slot_with(make, None, Boot(claim_uid=CLAIM_UID), command)
     assert (
         make.snapshot(
             claim, node=make.node("Unknown"), heartbeat=Heartbeat.STOPPED, jobs=jobs, slot=slot
@@ -317,11 +319,10 @@ def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(
 
 
 @pytest.mark.parametrize(
-    ("shutdown_record", "status", "node", "heartbeat", "expected"),
+    ("progress", "status", "node", "heartbeat", "expected"),
     [
         ({}, {}, None, Heartbeat.NOT_FOUND, True),
-        ({"inProgress": True}, {}, None, Heartbeat.NOT_FOUND, False),
-        ({"unreachable": False}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({"inProgress": True, "endedAt": None}, {}, None, Heartbeat.NOT_FOUND, False),
         ({"claimUid": "other"}, {}, None, Heartbeat.NOT_FOUND, False),
         ({}, {"readyAt": timestamp_at(-20)}, None, Heartbeat.NOT_FOUND, False),
         ({}, {}, node_since("Unknown", -31), Heartbeat.STOPPED, True),
@@ -334,56 +335,37 @@ def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(
     ],
 )
 def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(
-    make, shutdown_record, status, node, heartbeat, expected
+    make, progress, status, node, heartbeat, expected
 ):
     """The machine never booted if its Node is absent or was already unreachable at the power-on request (-30)."""
     claim = make.claim(phase="failed", committed=True, **{"powerRequestedAt": timestamp_at(-30), **status})
-    slot = slot_with(make, {"unreachable": True, "claimUid": CLAIM_UID, **shutdown_record})
-    assert (
-        make.snapshot(claim, node=node, heartbeat=heartbeat, slot=slot).never_booted_and_unreachable(claim) is expected
-    )
+    progress = {"claimUid": CLAIM_UID, "endedAt": timestamp_at(0), **progress}
+    for command, is_final in ((UNREACHABLE, expected), (REFUSED, False)):
+        snapshot = make.snapshot(claim, node=node, heartbeat=heartbeat, slot=slot_with(make, progress, command))
+        assert snapshot.never_booted_and_unreachable(claim) is is_final
 
 
 @pytest.mark.parametrize(
-    ("job", "shut_down_at", "node_created_at", "powered_on_at", "proven"),
+    ("command", "started_for", "node_ready", "proven"),
     [
-        (None, None, -99, None, False),
-        (("shutdown", "Complete"), None, -99, None, True),
-        (("shutdown", "Failed"), None, -99, None, False),
-        (("startup", "Complete"), None, -99, None, False),
-        (("shutdown", "Complete"), None, -50, -50, True),
-        (("shutdown", "Complete"), None, -49, None, False),
-        (("shutdown", "Complete"), None, -99, -49, False),
-        (("shutdown", "Complete"), -10, -99, -49, True),
-        (None, 1, -99, None, False),
+        (None, "", "Unknown", False),
+        (SENT, "", "Unknown", True),
+        (PowerOffCommand(Outcome.ALREADY_OFF, NOW), "", "Unknown", True),
+        (FAILED, "", "Unknown", False),
+        (SENT, CLAIM_UID, "Unknown", False),
+        (SENT, "", "True", False),
     ],
 )
 def test_only_a_successful_shutdown_after_the_last_boot_proves_power_off(
-    make, job, shut_down_at, node_created_at, powered_on_at, proven
+    make, command, started_for, node_ready, proven
 ):
-    """A shutdown (the Job ends at -50) is no proof if the Node was created or power was requested after it."""
-    claim = make.claim(phase="completed", powerRequestedAt=powered_on_at and timestamp_at(powered_on_at))
-    jobs = [make.job(*job, ended=-50)] if job else []
-    node = make.node("Unknown", created=node_created_at)
-    assert (
-        make.snapshot(
-            claim, node=node, jobs=jobs, slot=slot_with(make, shut_down_at=shut_down_at)
-        ).shutdown_succeeded_since_boot
-        is proven
-    )
-
-
-@pytest.mark.parametrize(("at", "ended", "proven"), [(9, -5, False), (10, 10, True), (20, 20, True), (30, 20, True)])
-def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, proven):
-    """A recorded time counts once it is reached. The slot records a successful shutdown at 10 and an end at 20."""
-    jobs = [make.job("shutdown", "Failed", ended=-5), make.job("startup", "Complete", ended=5)]
-    snapshot = make.snapshot(jobs=jobs, slot=slot_with(make, {"endedAt": timestamp_at(20)}, shut_down_at=10), at=at)
-    assert snapshot.shutdown_ended_at() == make.at(ended)
-    assert snapshot.shutdown_succeeded_since_boot == proven
+    """A shutdown is no proof if a startup has followed, or if the Node is running with another boot ID."""
+    slot = slot_with(make, None, Boot(id="earlier", since=make.at(-3600), claim_uid=started_for), command)
+    assert make.snapshot(node=make.node(node_ready), slot=slot).shutdown_succeeded_since_boot is proven
 
 
 @pytest.mark.parametrize(
-    ("shutdown_record", "claim_job_name", "job", "missing"),
+    ("progress", "claim_job_name", "job", "missing"),
     [
         ({}, "", "", ""),
         ({"claimUid": ""}, "", "", ""),
@@ -394,11 +376,9 @@ def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, prov
         ({"inProgress": False}, "off-1", "", ""),
     ],
 )
-def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(
-    make, shutdown_record, claim_job_name, job, missing
-):
+def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(make, progress, claim_job_name, job, missing):
     """Job "off-1" is missing if it is not listed although its attempt was counted or its claim is gone."""
-    slot = slot_with(make, {"inProgress": True, "jobName": "off-1", "claimUid": CLAIM_UID, **shutdown_record})
+    slot = slot_with(make, {"inProgress": True, "jobName": "off-1", "claimUid": CLAIM_UID, **progress})
     jobs = [make.job("startup", name=job)] if job else []
     snapshot = make.snapshot(make.claim(shutdownJobName=claim_job_name), jobs=jobs, slot=slot)
     assert snapshot.missing_shutdown_job == missing
@@ -406,7 +386,7 @@ def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(
 
 
 def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown(make):
-    pending = make.slot(metadata={"annotations": {PendingShutdown.annotation: "{}"}})
+    pending = slot_with(make, None, Boot(claim_uid=CLAIM_UID))
     assert make.snapshot().never_used
     assert not make.snapshot(make.claim()).never_used
     assert not make.snapshot(slot=pending).never_used
@@ -456,7 +436,7 @@ def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(
     found = last_job_failure(
         make.snapshot(
             *claims,
-            slot=slot_with(make, shutdown_claim_uid and {"claimUid": shutdown_claim_uid, "lastError": "no route"}),
+            slot=slot_after(make, FAILED, shutdown_claim_uid) if shutdown_claim_uid else None,
         )
     )
     assert [(c.type, c.status, c.reason, c.message) for c in found] == (
@@ -466,10 +446,10 @@ def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(
 
 @pytest.mark.parametrize(("created", "expected"), [(-900, "ShutdownJobFailed"), (-10, "StartupJobFailed")])
 def test_failed_shutdown_without_claim_is_reported_unless_a_claim_is_newer(make, created, expected):
-    record = ShutdownRecord().started(make.at(-70), timedelta(hours=1), "worker-01-shutdown-1", "")
-    record = record.ended(make.at(-60), sent_no_command=False, unreachable=False, last_error="no route")
+    record = ShutdownProgress().started(make.at(-70), timedelta(hours=1), "worker-01-shutdown-1", "")
+    record = record.ended(make.at(-60), Outcome.UNKNOWN)
     claim = make.claim(phase="failed", created=created, reason="StartupJobFailed", message="no image")
-    snapshot = make.snapshot(claim, slot=slot_with(make, json.loads(record.serialize())))
+    snapshot = make.snapshot(claim, slot=slot_with(make, None, record, replace(FAILED, at=make.at(-60))))
     assert [condition.reason for condition in last_job_failure(snapshot)] == [expected]
 
 
@@ -512,10 +492,10 @@ def test_node_is_unusable_with_a_readiness_taint_of_its_pool_or_the_wrong_machin
 
 
 def test_wait_for_power_off_ends_after_two_minutes_and_does_not_delay_a_boot(make):
-    jobs, booting = [make.job("shutdown", "Failed")], make.claim(phase="booting", committed=True)
-    ends = [make.snapshot(node=make.node(), jobs=jobs, at=at).settle_until() for at in (119, 120, 121)]
+    slot, booting = slot_after(make, FAILED), make.claim(phase="booting", committed=True)
+    ends = [make.snapshot(node=make.node(), slot=slot, at=at).settle_until() for at in (119, 120, 121)]
     assert ends == [make.at(120), None, None]
-    assert make.snapshot(booting, node=make.node("Unknown"), jobs=jobs).settle_until() is None
+    assert make.snapshot(booting, node=make.node("Unknown"), slot=slot).settle_until() is None
     assert not make.snapshot(node=make.node("False")).decision_input().off_confirmed
 
 

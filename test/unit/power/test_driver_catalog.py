@@ -80,7 +80,7 @@ def test_every_secret_in_the_settings_is_mounted(name):
         ({"ipmi": {}}, 0),
         ({"amt": {"hardAfterSeconds": 900}}, 0),  # The Job itself forces power off.
         ({"proxmox": {"hardAfterSeconds": 900}}, 1200),
-        ({"shutdown": {"proxmox": {}}}, 365 * 24 * 3600 + 300),
+        ({"shutdown": {"proxmox": {}}}, 300),
         ({"startup": {"proxmox": {}}, "shutdown": {"ssh": {}}}, 0),
         ({"shutdown": {"sequence": [{"proxmox": {"hardAfterSeconds": 60}}, {"mqtt": {}}]}}, 360),
         ({"shutdown": {"sequence": [{"talos": {}}, {"snmp": {"profile": "apc"}}]}}, 0),

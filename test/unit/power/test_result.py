@@ -14,11 +14,11 @@ FIELDS = {
     "verified_meters": ["0123456789ab"] * 8,
     "meter_unreliable": True,
 }
-COMPLETE = PowerResult(message="plug: done", power_state="off", already_on=True, verified_meters=["a"]).serialize()
+COMPLETE = PowerResult(message="plug: done", power_state="off", unchanged=True, verified_meters=["a"]).serialize()
 
 
 def test_result_has_plain_keys_and_omits_defaults():
-    assert COMPLETE == '{"message":"plug: done","powerState":"off","alreadyOn":true,"verifiedMeters":["a"]}'
+    assert COMPLETE == '{"message":"plug: done","powerState":"off","unchanged":true,"verifiedMeters":["a"]}'
 
 
 @pytest.mark.parametrize("character", ["x", '"', "\\", "\N{ELECTRIC PLUG}", "\x1b", "\ud800"], ids=ascii)
@@ -31,9 +31,9 @@ def test_long_message_is_shortened_and_the_other_fields_are_kept(character):
     assert result == PowerResult(message=result.message, **FIELDS)
 
 
-@pytest.mark.parametrize("text", ['","alreadyOn":true,"x":"', COMPLETE])
+@pytest.mark.parametrize("text", ['","unchanged":true,"x":"', COMPLETE])
 def test_text_of_a_device_cannot_set_a_field(text):
-    assert not PowerResult.parse(PowerResult(message=text).serialize()).already_on
+    assert not PowerResult.parse(PowerResult(message=text).serialize()).unchanged
 
 
 @pytest.mark.parametrize(
@@ -42,7 +42,7 @@ def test_text_of_a_device_cannot_set_a_field(text):
         COMPLETE[:-1],
         COMPLETE[1:],
         '{"powerState":"query"}',
-        '{"alreadyOn":"true"}',
+        '{"unchanged":"true"}',
         '{"macAddress":"$(reboot)"}',
         '{"a":' * 5000,
     ],

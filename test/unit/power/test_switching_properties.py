@@ -179,7 +179,7 @@ def check_safety(script):
     assert device.context.clock.now <= TIMEOUT
     if code is ExitCode.DONE:
         assert device.state == script.action.value
-    if code in NOTHING_SENT_CODES or device.context.was_already_on:
+    if code in NOTHING_SENT_CODES or device.context.changed_nothing:
         assert all(error in REFUSALS for *_, error in device.executed)
     shutdowns = [time for name, time, _ in device.executed if name == "off"]
     shutdowns += [0] if script.state is DeviceState.POWERING_OFF else []

@@ -17,6 +17,7 @@ from homelab_autoscaler.runtime.errors import (
     TransportError,
     UnavailableError,
 )
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 
@@ -159,7 +160,8 @@ def make_job_running(env, slot):
 
 
 def make_shutdown_pending(env, slot):
-    env.claim(slot, phase="failed", reason="StartupJobTimeout")
+    claim = env.claim(slot, phase="failed", reason="StartupJobTimeout")
+    env.store.change(slot, {"metadata": {"annotations": Boot(claim_uid=claim.uid).to_annotation()}})
 
 
 def make_exhausted(env, slot):

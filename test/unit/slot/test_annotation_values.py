@@ -7,7 +7,7 @@ import pytest
 from homelab_api import names
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 INVALID_VALUES = [None, "", " ", "-1", "²", "9" * 5000, "nan", "inf", "1e308", "[]", "true", 1.5, True, [], {}]
 INVALID_TIMES = ["9999-12-31T23:59:59Z", "0001-01-01T00:00:00Z", "2026-03-04T09:00:00"]
@@ -44,17 +44,17 @@ def test_valid_values_are_parsed():
 
 
 @pytest.mark.parametrize("text", CORRUPT_SHUTDOWN_RECORDS, ids=lambda text: text[:24])
-def test_corrupt_shutdown_record_reads_as_empty_and_stays_usable(make, settings, text):
-    slot = make.slot(metadata={"annotations": {ShutdownRecord.annotation: text}})
-    found = ShutdownRecord.read(slot)
+def test_corrupt_shutdown_progress_reads_as_empty_and_stays_usable(make, settings, text):
+    slot = make.slot(metadata={"annotations": {ShutdownProgress.annotation: text}})
+    found = ShutdownProgress.read(slot)
     assert found.recent_shutdown_times == ()
     assert found.attempts == 0
     assert found.last_attempt_at is None
     now = make.at(0)
     assert found.flapping_until(now, settings) is None
     text = found.started(now, timedelta(hours=1), "j", "").serialize()
-    again = make.slot(metadata={"annotations": {ShutdownRecord.annotation: text}})
-    assert ShutdownRecord.read(again).recent_shutdown_times == (now,)
+    again = make.slot(metadata={"annotations": {ShutdownProgress.annotation: text}})
+    assert ShutdownProgress.read(again).recent_shutdown_times == (now,)
 
 
 @pytest.mark.parametrize("text", [*(value for value in INVALID_VALUES if isinstance(value, str)), *INVALID_TIMES])

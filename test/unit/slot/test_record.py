@@ -16,6 +16,7 @@ from homelab_autoscaler.slot.record import record_types
 
 TIME = "2026-03-04T09:00:00Z"
 EXAMPLES = {
+    "boot": {"id": "b", "since": TIME, "manual": True, "immediateRestarts": 1, "claimUid": "c", "carriedOver": True},
     "freeze": {"until": TIME, "since": TIME, "reason": "r"},
     "last-reclaim": {"nodeUid": "n", "requestedAt": TIME, "reclaimUid": "r"},
     "local-storage": {"reason": "PinnedVolume", "detail": "d"},
@@ -23,14 +24,13 @@ EXAMPLES = {
     "maintenance-record": {"offSince": TIME, "wasOn": True, "failures": 1, "lastFailureReason": "StuckTransition"},
     "moved-pods": {"recordedAt": TIME, "ownerUids": ["o"], "stuck": True},
     "paused-timers": {"until": None, "remainingStartupTime": "5m0s", "nodeWait": {"since": TIME, "rebootUntil": TIME}},
-    "pending-shutdown": {"claimUid": "c", "pendingSince": TIME, "completedAt": TIME, "carriedOver": True},
     "power-devices": {"digests": ["d"]},
-    "power-on-record": {"state": "ShutDown", "since": TIME, "previousBootId": "n/b", "immediateRestarts": 1},
+    "power-off-command": {"outcome": "Unknown", "at": TIME, "error": "e", "failure": "Unreachable"},
     "power-test": {"until": TIME, "wasRunning": True, "startedBy": "ada"},
     "probe-record": {"request": "1", "startedAt": TIME, "outcome": "Passed", "powerState": "off", "watts": 0.0},
     "remembered-node": {"name": "n", "labels": {"a": "b"}, "taints": [{"key": "a", "effect": "NoSchedule"}]},
     "shared-devices": {"devices": [{"digest": "d", "otherSlotUid": "s"}]},
-    "shutdown-record": {"recentShutdownTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
+    "shutdown-progress": {"recentShutdownTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
     "wake-backoff": {"outcomes": {"apps/1f": "Unused"}, "backoffs": {"apps/*": {"failures": 1, "until": TIME}}},
 }
 RECORDS = {key.partition("/")[2]: record_type for key, record_type in record_types().items()}
@@ -70,12 +70,12 @@ def test_invalid_field_reads_as_its_default_unless_it_is_required_or_the_record_
 @pytest.mark.parametrize(
     ("name", "key", "value"),
     [
-        ("pending-shutdown", "cancelled", 1),
-        ("pending-shutdown", "cancelled", "true"),
-        ("pending-shutdown", "completedAt", 1772614800),
-        ("shutdown-record", "attempts", True),
-        ("shutdown-record", "jobName", "../other"),
-        ("shutdown-record", "lastError", "x" * 1025),
+        ("boot", "manual", 1),
+        ("boot", "manual", "true"),
+        ("boot", "since", 1772614800),
+        ("shutdown-progress", "attempts", True),
+        ("shutdown-progress", "jobName", "../other"),
+        ("power-off-command", "error", "x" * 1025),
         ("wake-backoff", "outcomes", {"apps/1f\n": "Ran"}),
     ],
     ids=lambda value: str(value)[:16],

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -235,7 +235,7 @@ spec:
                   description: 'What happens to a machine without an owner that is powered on manually, for example for maintenance.'
                   properties:
                     keepFor:
-                      description: 'Keep the machine on for this time, at most 30d. By default, it is powered off again.'
+                      description: 'Keep the machine on for this time, at most 30d. With an activity check or a probe, the idle timeout is the minimum.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -916,7 +916,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1239,9 +1239,6 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
-                inheritedPendingShutdown:
-                  description: 'An earlier claim may have powered the machine on, so this claim powers it off when it ends.'
-                  type: boolean
                 jobName:
                   description: 'Name of the startup Job.'
                   maxLength: 253
@@ -1365,7 +1362,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1549,7 +1546,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7170,7 +7167,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7418,7 +7415,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -9057,7 +9054,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

@@ -328,7 +328,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "count(max by (group, slot) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|ShutdownPending|JobFailed|JobLost|PowerUnknown|PowerFlapping|PowersOnByItself|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|RequestDenied|WrongMachine|SharedProviderId|MaintenanceBootFailed|MaintenanceBlocked|TokenNotMounted|AgentNotReady|DrainBlocked\"})) or 0 * sum(max by (group, phase) (homelab_autoscaler_group_slots{job=~\"$job\",group=~\"$group\",phase=~\"off\"}))",
+              "expr": "count(max by (group, slot) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|ShutdownPending|JobFailed|PowerUnknown|PowerFlapping|PowersOnByItself|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|RequestDenied|WrongMachine|SharedProviderId|MaintenanceBootFailed|MaintenanceBlocked|TokenNotMounted|AgentNotReady|DrainBlocked\"})) or 0 * sum(max by (group, phase) (homelab_autoscaler_group_slots{job=~\"$job\",group=~\"$group\",phase=~\"off\"}))",
               "legendFormat": "With problems",
               "instant": true,
               "range": false
@@ -539,7 +539,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "max by (group, slot, condition) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|ShutdownPending|JobFailed|JobLost|PowerUnknown|PowerFlapping|PowersOnByItself|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|RequestDenied|WrongMachine|SharedProviderId|MaintenanceBootFailed|MaintenanceBlocked|TokenNotMounted|AgentNotReady|DrainBlocked\"})",
+              "expr": "max by (group, slot, condition) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|ShutdownPending|JobFailed|PowerUnknown|PowerFlapping|PowersOnByItself|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|RequestDenied|WrongMachine|SharedProviderId|MaintenanceBootFailed|MaintenanceBlocked|TokenNotMounted|AgentNotReady|DrainBlocked\"})",
               "legendFormat": "{{ "{{" }}group}}/{{ "{{" }}slot}} {{ "{{" }}condition}}",
               "instant": false,
               "range": true

@@ -48,8 +48,8 @@ _IGNORED_PATHS = tuple(
         # Written by the Job controller.
         r"job .*status\.(?!succeeded|failed).*",
         r"job .*metadata\.(labels|annotations).*",
-        # The shutdown record contains the times of recent shutdowns.
-        r"slot .*shutdown-record",
+        # These records contain times, boot IDs and the errors of earlier Jobs.
+        r"slot .*(shutdown-progress|power-off-command|/boot)",
     )
 )
 _ESSENTIAL = re.compile(

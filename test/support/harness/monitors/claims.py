@@ -21,7 +21,7 @@ from harness.monitors.base import (
 from harness.monitors.ground_truth import node_of, node_ready
 from harness.monitors.power import is_abandoned, is_deleted
 from harness.record import ObjectChange, PowerChange, PowerCommand
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
@@ -121,8 +121,8 @@ def _stays_on_for_person(slot: str, state: ReplayState) -> bool:
     """Return whether a person has powered the machine on, and the operator has recorded that."""
     accepted = [entry for entry in state.commands if (entry.machine, entry.result) == (slot, "accepted")]
     is_manual = not accepted or (accepted[-1].command, accepted[-1].sender) == ("on", MANUAL_SENDER)
-    record = annotations(state.objects.get(("slot", slot))).get(PowerOnRecord.annotation, "")
-    return is_manual and (PowerOnState.BY_OWNER in record or PowerOnState.BY_USER in record)
+    record = annotations(state.objects.get(("slot", slot))).get(Boot.annotation, "")
+    return is_manual and (Boot.parse(record) or Boot()).manual
 
 
 class ValidPhaseTransitions(Monitor):

@@ -5,7 +5,7 @@ import pytest
 from homelab_api.meta import format_time
 from homelab_autoscaler.cli.commands.explain import format_explanation
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.text import CommandBuilder
 
@@ -27,8 +27,8 @@ def deadline_lines(snapshot, settings):
 )
 def test_explain_shows_drain_deadline_and_its_source(make, settings, own, expected):
     claim = make.claim(phase="ready", committed=True, deleting=True, spec=own)
-    record = ShutdownRecord().started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), None)
-    slot = make.slot(metadata={"annotations": {ShutdownRecord.annotation: record.serialize()}})
+    record = ShutdownProgress().started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), None)
+    slot = make.slot(metadata={"annotations": {ShutdownProgress.annotation: record.serialize()}})
     lines = deadline_lines(make.snapshot(claim, slot=slot, node=make.node()), settings)
     assert lines == [
         line.format("The drain times out, and the machine stays on while pods remain (") for line in expected

@@ -1,11 +1,11 @@
 """Tests for the list of machines that are, or may be, still powered on."""
 
 import pytest
-from harness.builders import job_template
 
-from homelab_api.core import CoreNode, Job
+from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.output.status_table import powered_on_machines
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 GROUP = Group.from_json({"metadata": {"name": "rack"}, "spec": {}})
@@ -13,11 +13,12 @@ GROUP_KEEPING_NODES = Group.from_json({"metadata": {"name": "rack"}, "spec": {"n
 POWER_UNKNOWN = {"conditions": [{"type": "PowerUnknown", "status": "True"}]}
 
 
-def slot(name="a", **status):
+def slot(name="a", boot=None, **status):
+    metadata = {"name": name, "uid": f"uid-{name}", "labels": {"infra.homecluster.dev/group": "rack"}}
     pod = {"image": "power"}
     return Node.from_json(
         {
-            "metadata": {"name": name, "uid": f"uid-{name}", "labels": {"infra.homecluster.dev/group": "rack"}},
+            "metadata": {**metadata, "annotations": boot.to_annotation() if boot else {}},
             "spec": {"kubernetesNodeName": f"node-{name}", "startupPodSpec": pod, "shutdownPodSpec": pod},
             "status": status,
         }
@@ -40,13 +41,6 @@ def claim(phase="booting", *, committed=True, **status):
     )
 
 
-def shutdown_job(condition):
-    spec = {"template": job_template("shutdown", "a", "uid-c")}
-    return Job.from_json(
-        {"metadata": {"name": "j"}, "spec": spec, "status": {"conditions": [{"type": condition, "status": "True"}]}}
-    )
-
-
 def listed(**objects):
     machines = powered_on_machines(
         PoolSnapshot(**{kind: tuple(items) for kind, items in ({"groups": [GROUP]} | objects).items()})
@@ -63,12 +57,10 @@ def test_slot_without_node_is_off():
     assert listed(slots=[slot()], claims=[claim("pending", committed=False)]) == []
 
 
-@pytest.mark.parametrize("phase", ["booting", "failed"])
-def test_started_machine_may_be_on_until_shutdown_job_completes(phase):
-    maybe_on = [("a", "node-a", "maybe")]
-    assert listed(slots=[slot()], claims=[claim(phase)]) == maybe_on
-    assert listed(slots=[slot()], claims=[claim(phase)], jobs=[shutdown_job("Failed")]) == maybe_on
-    assert listed(slots=[slot()], claims=[claim(phase)], jobs=[shutdown_job("Complete")]) == []
+@pytest.mark.parametrize("claims", [[claim("booting")], [claim("failed")], []], ids=["booting", "failed", "deleted"])
+def test_started_machine_may_be_on_while_its_shutdown_is_pending(claims):
+    assert listed(slots=[slot(boot=Boot(claim_uid="uid-c"))], claims=claims) == [("a", "node-a", "maybe")]
+    assert listed(slots=[slot(boot=Boot())], claims=claims) == []
 
 
 def test_machine_with_power_unknown_condition_may_be_on():

@@ -10,7 +10,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     current_drain_start,
     effective_drain_spec,
 )
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 NOT_STARTED = "not begun"
 POOL_TIMEOUT = "5m"
@@ -22,11 +22,11 @@ def drain_snapshot(make, claim_timeout, recorded_minutes):
     claim = make.claim(
         phase="ready", committed=True, deleting=True, spec={"drainTimeout": claim_timeout} if claim_timeout else {}
     )
-    record = ShutdownRecord()
+    record = ShutdownProgress()
     if recorded_minutes != NOT_STARTED:
         limit = None if recorded_minutes is None else timedelta(minutes=recorded_minutes)
         record = record.started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), limit)
-    slot = make.slot(metadata={"annotations": {ShutdownRecord.annotation: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {ShutdownProgress.annotation: record.serialize()}})
     return make.snapshot(
         claim, slot=slot, node=make.node(), group=make.group(drain={"timeout": POOL_TIMEOUT, "onTimeout": "Force"})
     )
@@ -72,8 +72,8 @@ def test_timeout_recorded_for_another_claim_is_ignored(make):
 )
 def test_drain_start_comes_from_slot_then_taint_and_is_never_in_future(make, job, recorded, since):
     """The recorded start wins. The time of the taint (-30) is used only if the record names a Job."""
-    record = ShutdownRecord(job_name=job, drain_started_at=None if recorded is None else make.at(recorded))
-    slot = make.slot(metadata={"annotations": {ShutdownRecord.annotation: record.serialize()}})
+    record = ShutdownProgress(job_name=job, drain_started_at=None if recorded is None else make.at(recorded))
+    slot = make.slot(metadata={"annotations": {ShutdownProgress.annotation: record.serialize()}})
     taint = {"key": names.TAINT_DRAINING, "effect": "NoSchedule", "timeAdded": make.at(-30).isoformat()}
     found = current_drain_start(make.snapshot(slot=slot, node=make.node(taints=[taint])))
     assert found == (None if since is None else make.at(since))

@@ -185,7 +185,7 @@ class Household(Homelab):
         return self._stop(computer, "the person shuts it down")
 
     def suspend(self, computer: Computer) -> str:
-        if computer.is_watched:  # No operator can tell this from the shutdown. See docs/design/powered-on.md.
+        if computer.is_watched:  # No operator can tell this from the shutdown. See docs/design/boots.md.
             return ""
         return self._stop(computer, "the person suspends it", suspends=True, stop_seconds=1)
 
