@@ -1,6 +1,6 @@
 """The controller that claims a pool's machines for maintenance, one at a time. `maintenance/plan.py` decides.
 
-The claim is its only write. `controllers/slot/maintenance.py` follows the wake from then on.
+The claim is its only write.
 """
 
 from __future__ import annotations

@@ -8,7 +8,17 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim, PowerState, Reason, UpsState
+from homelab_api.v2alpha1 import (
+    Group,
+    Node,
+    NodeClaim,
+    NodeReclaim,
+    PowerState,
+    Reason,
+    ReclaimCondition,
+    ReclaimPhase,
+    UpsState,
+)
 from homelab_autoscaler.claim.stored_requests import current_requests
 from homelab_autoscaler.claim.take_back import TakeBack
 from homelab_autoscaler.claim.transitions import end_reason
@@ -26,7 +36,6 @@ from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaime
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import find_active_test
 from homelab_autoscaler.slot.reclaim_request import (
-    LastReclaim,
     is_created_before_return_grace_end,
     is_reclaimable,
     pending_reclaim_request,
@@ -361,9 +370,9 @@ class SlotObjects:
         return self.has_owner or self.is_host or self.slot.spec.probe is not None
 
     def was_ejected(self, reclaim: NodeReclaim) -> bool:
-        """Return whether the slot records that the Node was emptied for this reclaim."""
-        last_reclaim = LastReclaim.read(self.slot)
-        return last_reclaim is not None and last_reclaim.reclaim_uid == reclaim.uid
+        """Return whether the reclaim's status shows that the Node was emptied. A protected Node has no `PodsGone`."""
+        has_begun = any(entry.type == ReclaimCondition.PODS_GONE for entry in reclaim.status.conditions)
+        return has_begun and reclaim.status.phase is not ReclaimPhase.EJECTING
 
     def needs_ejection(self, reclaim: NodeReclaim) -> bool:
         """Return whether the Node has not been emptied for this reclaim yet, or the owner has made a new request."""

@@ -2,30 +2,35 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import GroupCondition, SlotCondition
+from homelab_api.v2alpha1 import GroupCondition, Reason, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
+from homelab_autoscaler.claim.sources import MAINTENANCE
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.maintenance.plan import validate_maintenance
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Group, Node
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
+
+_BOOT_FAILURES: Final = STARTUP_FAILURES - {Reason.SLOT_LOCKED}
 
 
-def boot_failed_conditions(slot: Node, record: MaintenanceRecord | None) -> list[Condition]:
-    """Return a condition if a maintenance boot has failed and no boot has succeeded since."""
-    if record is None or not record.failures:
-        return []
+def boot_failed_condition(snapshot: SlotSnapshot) -> Condition | None:
+    """Return a condition if the slot's last claim was a maintenance wake that could not boot the machine, or None."""
+    last, claim = snapshot.slot.status.last_claim, snapshot.owning_claim
+    if snapshot.group is None or snapshot.group.spec.maintenance is None or (claim and claim.status.ready_at):
+        return None
+    if last is None or last.call is not MAINTENANCE.call or last.reason not in _BOOT_FAILURES:
+        return None
     message = (
-        f"the machine did not come up for maintenance ({record.last_failure_reason}, attempt {record.failures}), "
-        f"so it may also fail when it is needed. Fix the cause, then run `homelab-autoscaler claim {slot.name} "
-        "--for 15m` to test it"
+        f"the machine did not come up for maintenance ({last.reason}, claim {last.name}), so it may also fail when it "
+        f"is needed. Fix the cause, then run `homelab-autoscaler claim {snapshot.slot.name} --for 15m` to test it"
     )
-    return [new_condition(SlotCondition.MAINTENANCE_BOOT_FAILED, True, "BootFailed", message)]
+    return new_condition(SlotCondition.MAINTENANCE_BOOT_FAILED, True, "BootFailed", message)
 
 
 def blocked_condition(snapshot: SlotSnapshot) -> Condition | None:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import Windows
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Maintenance
+from homelab_api.v2alpha1 import DisplayStatus, Group, Maintenance
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
@@ -19,14 +19,13 @@ from homelab_autoscaler.claim.ranking import locked_until
 from homelab_autoscaler.claim.sources import BACKGROUND, MAINTENANCE, is_background, is_in_target, source_of
 from homelab_autoscaler.lifecycle.hosts import claim_created_for
 from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
-from homelab_autoscaler.maintenance.record import INTERRUPTIONS, current_record, is_wake
 from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.schedule.window import is_window_open, next_change
 from homelab_autoscaler.slot.freeze import find_active_freeze
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -35,11 +34,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.settings import Settings
-    from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
-_FIRST_RETRY_DELAY: Final = timedelta(hours=12)
+_RETRY_DELAY: Final = timedelta(hours=24)
 _MIN_RETRY_DELAY: Final = timedelta(hours=1)
-_MAX_DOUBLINGS: Final = 10
+_STATUSES_BEFORE_OFF: Final = frozenset({DisplayStatus.KEPT_ON, DisplayStatus.DRAINING, DisplayStatus.POWERING_OFF})
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,8 +96,7 @@ def should_wake(inputs: RequestInput) -> bool:
     snapshot, group, wake = inputs.snapshot, inputs.snapshot.group, next_wake(inputs.snapshot, inputs.settings)
     if wake is None or group is None or not wake.should_start(snapshot.now):
         return False
-    uninterrupted = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
-    if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in uninterrupted):
+    if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in snapshot.claims):
         return False  # A claim has only just ended. That is recorded first, and postpones the wake.
     others = [other for other in inputs.operator.pool_snapshots(group) if other.key != snapshot.key]
     return plan_wakes([snapshot, *others], inputs.settings)[snapshot.slot.name].should_start(snapshot.now)
@@ -133,9 +130,11 @@ def next_wake(snapshot: SlotSnapshot, settings: Settings) -> NextWake | None:
         return None
     if not snapshot.node_name:
         return None
-    spec, record = group.spec.maintenance, current_record(snapshot)
-    off_since = snapshot.now if record.was_on else record.off_since
-    due_at = max(filter(None, (off_since + spec.after_off, _retry_at(snapshot, record, spec))))
+    spec, now = group.spec.maintenance, snapshot.now
+    # The status can lag behind a shutdown. A time in the future comes from a wrong clock.
+    was_on = snapshot.slot.status.display_status in _STATUSES_BEFORE_OFF
+    off_since = now if was_on else min(last_running_at(snapshot.slot) or now, now)
+    due_at = max(filter(None, (off_since + spec.after_off, _retry_at(snapshot, spec))))
     if errors := validate_maintenance(spec):
         return NextWake(off_since, due_at, None, str(errors[0]))
     at = next_open_time(spec, max(due_at, snapshot.now))
@@ -175,17 +174,15 @@ def _windows(spec: Maintenance) -> Windows:
     return Windows(windows=spec.windows, timezone=spec.timezone)
 
 
-def _retry_at(snapshot: SlotSnapshot, record: MaintenanceRecord, spec: Maintenance) -> datetime | None:
+def _retry_at(snapshot: SlotSnapshot, spec: Maintenance) -> datetime | None:
     """Return the end of the delay after a boot that failed or was cancelled, or None if there was none.
 
     The claim of another source counts too, so that a wake neither undoes an `unclaim` nor competes with a retry.
     """
-    last, missed = snapshot.slot.status.last_claim, [record.wake_missed_at]
-    if last is not None and not last.reached_ready and last.reason not in INTERRUPTIONS:
-        missed.append(last.finished_at)
-    missed_at = max((at for at in missed if at is not None and at <= snapshot.now), default=None)
-    delay = _FIRST_RETRY_DELAY * (1 << min(max(record.failures - 1, 0), _MAX_DOUBLINGS))
-    return missed_at and missed_at + max(min(delay, spec.after_off), _MIN_RETRY_DELAY)
+    last = snapshot.slot.status.last_claim
+    if last is None or last.reached_ready or last.finished_at is None or last.finished_at > snapshot.now:
+        return None
+    return last.finished_at + max(min(_RETRY_DELAY, spec.after_off), _MIN_RETRY_DELAY)
 
 
 def _slot_blocker(snapshot: SlotSnapshot, group: Group, settings: Settings) -> str:
@@ -214,7 +211,7 @@ def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
         if snapshot.activity.reports_use_or_failure:
             continue  # Its wake is over, and its use has no time limit.
         claim = snapshot.owning_claim
-        has_wake = claim is not None and is_wake(claim) and is_background(claim)
+        has_wake = claim is not None and source_of(claim) is MAINTENANCE and is_background(claim)
         # A force-deleted claim leaves only a pending shutdown, which does not name its source.
         if has_wake or (snapshot.orphaned_shutdown and snapshot.is_running):
             return f"machine {snapshot.slot.name} is not off yet, and a pool wakes one machine at a time"

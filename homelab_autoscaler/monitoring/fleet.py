@@ -19,9 +19,9 @@ from homelab_autoscaler.lifecycle.activity import reported_wait
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 from homelab_autoscaler.monitoring.energy import energy_families
+from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 from homelab_autoscaler.slot.activity_record import ActivityRecord
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
@@ -351,12 +351,12 @@ def _wake_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterato
     )
     yield _gauge(
         "slot_off_since_timestamp_seconds",
-        "Since when a machine in a pool with maintenance wake has been off",
+        "Since when a machine has been off",
         ("group", "slot"),
         (
-            (slot_labels, record.off_since.timestamp())
+            (slot_labels, since.timestamp())
             for slot_labels, slot in slots
-            if (record := MaintenanceRecord.read(slot)) and not record.was_on
+            if slot.status.phase is SlotPhase.OFF and (since := last_running_at(slot))
         ),
     )
 

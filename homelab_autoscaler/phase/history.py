@@ -26,6 +26,7 @@ from homelab_api.v2alpha1 import (
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.phase.input import ClaimInput
 
 _PHASES_BEFORE_BOOT: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})
@@ -165,15 +166,19 @@ def next_history_expiry(status: SlotStatus, limits: HistoryLimits) -> datetime |
     return min(times) + timedelta(seconds=limits.history_window) if times else None
 
 
-def last_running_at(status: SlotStatus) -> datetime | None:
-    """Estimate when the machine was last on, or return None if it never was.
+def last_running_at(slot: Node) -> datetime | None:
+    """Estimate when the machine was last on. For a machine that never was, return the creation of its slot.
 
     The shutdown after a failed boot does not count. The history then has only the last successful startup.
     """
-    last, shutdown_at = status.last_claim, status.last_shutdown_time
-    if last is None or last.reached_ready or last.finished_at is None or shutdown_at is None:
-        return shutdown_at
-    return status.last_startup_time if shutdown_at < last.finished_at + _FAILED_BOOT_SHUTDOWN_TIME else shutdown_at
+    status, last = slot.status, slot.status.last_claim
+    times = [status.last_shutdown_time]
+    if last is not None and last.finished_at is not None:
+        if last.reached_ready:
+            times.append(last.finished_at)
+        elif status.last_shutdown_time and status.last_shutdown_time < last.finished_at + _FAILED_BOOT_SHUTDOWN_TIME:
+            times = [status.last_startup_time]
+    return max(filter(None, times), default=slot.metadata.creation_timestamp)
 
 
 def has_booted_after(status: SlotStatus, at: datetime) -> bool:

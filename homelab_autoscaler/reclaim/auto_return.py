@@ -41,10 +41,11 @@ from homelab_api.fivespot.v1beta1 import (
 from homelab_api.meta import Condition, format_time
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
 from homelab_autoscaler.runtime import MergePatch, NotFoundError, patch_metadata
+from homelab_autoscaler.slot.reclaim_request import recorded_request
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, EventRecorder
-    from homelab_autoscaler.slot.reclaim_request import LastReclaim, ReclaimRequest
+    from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
 RECLAIM_ANNOTATIONS: Final = (ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_DISABLED_FIELD)
 """The annotations that a reclaim adds to a ScheduledMachine. A return removes them."""
@@ -145,21 +146,21 @@ _DELAY_RESET_AFTER: Final = timedelta(hours=1)
 
 
 def slot_reclaim_status(
-    machine: ScheduledMachine, reclaim: NodeReclaim, handled: LastReclaim, node_name: str, now: datetime
+    machine: ScheduledMachine, reclaim: NodeReclaim, node_name: str, now: datetime
 ) -> ReclaimStatus:
     """Return `status.reclaim` for a completed slot reclaim. An existing record of the same request is kept.
 
-    `handled` is the most recent request that the slot records as handled. `node_name` also comes from the slot,
-    because the NodeReclaim's status may not be written yet.
+    A NodeReclaim without a request counts as requested when it was created.
     """
-    previous = machine.status.reclaim
-    if previous is not None and (previous.node_uid, previous.requested_at) == (handled.node_uid, handled.requested_at):
+    previous, node_uid = machine.status.reclaim, reclaim.spec.node_uid
+    requested_at = recorded_request(reclaim).requested_at or format_time(reclaim.metadata.creation_timestamp or now)
+    if previous is not None and (previous.node_uid, previous.requested_at) == (node_uid, requested_at):
         return previous
     return ReclaimStatus(
         node_name=node_name,
-        node_uid=handled.node_uid,
+        node_uid=node_uid,
         reason=reclaim.spec.reason,
-        requested_at=handled.requested_at,
+        requested_at=requested_at,
         handled_at=now,
         returns=_recent_return_count(machine, now),
     )

@@ -22,7 +22,7 @@ from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_p
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, patch_metadata
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
-from homelab_autoscaler.slot.reclaim_request import LastReclaim, return_grace_end
+from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -124,8 +124,8 @@ class Restorer:
             return False
         if not any(taint.key == names.TAINT_RECLAIMED for taint in node.spec.taints):
             return False
-        if snapshot.namespace_conflict and LastReclaim.read(snapshot.slot) is None:
-            return False  # The taint belongs to a reclaim of the other namespace's slot.
+        if snapshot.namespace_conflict:
+            return False  # The taint may belong to a reclaim of the other namespace's slot.
         until = return_grace_end(snapshot.slot)
         is_retry = until is not None and timedelta() <= snapshot.now + self._grace - until < _SAME_RETURN_WINDOW
         self.restore(snapshot, until - self._grace if until is not None and is_retry else snapshot.now)

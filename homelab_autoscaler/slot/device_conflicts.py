@@ -1,8 +1,7 @@
 """Finds slots that use the same power device, and decides which of them keeps it.
 
-The operator records a slot's devices in an annotation while the slot is valid. A slot that has recorded a device keeps
-it, so editing an old slot cannot take a device from a newer one. Otherwise the older slot keeps it. See
-docs/design/power-drivers.md#one-slot-per-device.
+A slot that the operator has already found valid keeps its device, so editing an old slot cannot take a device from a
+newer one. Otherwise the older slot keeps it. See docs/design/power-drivers.md#one-slot-per-device.
 """
 
 from __future__ import annotations
@@ -17,6 +16,7 @@ from pydantic import OnErrorOmit
 
 from homelab_api import names
 from homelab_api.driver_catalog import DRIVERS
+from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.slot.record import RecordWithDefaults, Text
 
 if TYPE_CHECKING:
@@ -32,24 +32,12 @@ SlotsByDevice: TypeAlias = "Callable[[str], Iterable[Node]]"
 _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 
-@dataclass(frozen=True)
-class PowerDevices(RecordWithDefaults):
-    """The power devices that the slot has been using. It keeps them if another slot refers to them too."""
-
-    annotation = f"{names.GROUP}/power-devices"
-    operator_only = True
-    repaired = True
-
-    digests: tuple[Text, ...] = ()
-    """A hash of each device's address and the slot's UID."""
-
-
 @dataclass(frozen=True, order=True)
 class SharedDevice:
     """An entry of `SharedDevices`."""
 
     digest: Text
-    """The device, as in `power-devices`."""
+    """A hash of the device's address and the slot's UID."""
     other_slot_uid: Text
     """The other slot."""
 
@@ -135,8 +123,7 @@ def find_device_conflicts(slot: Node, slots_by_device: SlotsByDevice) -> list[De
     for path, device in devices_of_slot(slot):
         for other in _other_users(slot, device, slots_by_device):
             if slot.spec.probe or other.spec.kubernetes_node_name != slot.spec.kubernetes_node_name:
-                other_rank = min(_rank(other, own) for _, own in devices_of_slot(other) if _overlap(device, own))
-                conflicts.append(DeviceConflict(slot, path, device, other, _rank(slot, device) < other_rank))
+                conflicts.append(DeviceConflict(slot, path, device, other, _rank(slot) < _rank(other)))
     return sorted(conflicts, key=lambda conflict: (conflict.keeps_device, creation_order(conflict.other)))
 
 
@@ -163,9 +150,9 @@ def shared_device_record(
         exists: Whether a slot has this UID. The entry of a deleted slot is kept while `slot` uses the device.
     """
     entries = {SharedDevice(_digest(slot, conflict.device), conflict.other.uid) for conflict in conflicts}
-    for entry in SharedDevices.read(slot).devices:
-        if entry.digest in _digests(slot) and not exists(entry.other_slot_uid):
-            entries.add(entry)
+    digests = {_digest(slot, device) for _, device in devices_of_slot(slot)}
+    stored = SharedDevices.read(slot).devices
+    entries |= {entry for entry in stored if entry.digest in digests and not exists(entry.other_slot_uid)}
     return SharedDevices(tuple(sorted(entries))) if entries else None
 
 
@@ -174,11 +161,6 @@ def devices_of_slot(slot: Node) -> Iterator[tuple[str, Device]]:
     for path, driver, settings in slot.spec.power.drivers() if slot.spec.power else ():
         for device in DRIVERS[driver].devices(settings):
             yield path, device
-
-
-def device_record(slot: Node) -> PowerDevices | None:
-    """Return the record for the slot's current spec, or None if it has no device."""
-    return PowerDevices(digests) if (digests := _digests(slot)) else None
 
 
 def device_index_keys(slot: Node) -> set[str]:
@@ -207,23 +189,14 @@ def _other_users(slot: Node, device: Device, slots_by_device: SlotsByDevice) -> 
     return users.values()
 
 
-def _overlap(first: Device, second: Device) -> bool:
-    same_address = (first.kind, first.address) == (second.kind, second.address)
-    return same_address and (first.part == second.part or "" in {first.part, second.part})
-
-
 def _key(slot: Node, device: Device, part: str | None) -> str:
     return repr((slot.namespace if device.is_namespaced else "", device.kind, device.address, part))
 
 
-def _rank(slot: Node, device: Device) -> tuple[bool, tuple[datetime, str]]:
+def _rank(slot: Node) -> tuple[bool, bool, tuple[datetime, str]]:
     """Return a sort key. The slot with the lowest key keeps the device."""
-    is_new_to_slot = _digest(slot, device) not in PowerDevices.read(slot).digests
-    return is_new_to_slot, creation_order(slot)
-
-
-def _digests(slot: Node) -> tuple[str, ...]:
-    return tuple(sorted({_digest(slot, device) for _, device in devices_of_slot(slot)}))
+    is_invalid = any(entry.type == SlotCondition.INVALID_SLOT for entry in slot.status.conditions)
+    return is_invalid, slot.status.observed_generation != slot.metadata.generation, creation_order(slot)
 
 
 def _digest(slot: Node, device: Device) -> str:

@@ -1,4 +1,4 @@
-"""The record of a machine's hardware IDs. `lifecycle/node/identity.py` has the rules that use it."""
+"""A machine's hardware IDs. `lifecycle/node/identity.py` has the rules that use them."""
 
 from __future__ import annotations
 
@@ -6,9 +6,6 @@ import re
 import uuid
 from dataclasses import dataclass
 from typing import Final, Self
-
-from homelab_api import names
-from homelab_autoscaler.slot.record import RecordWithDefaults
 
 MACHINE_ID_FIELD: Final = "machineID"
 _MAX_ID_LENGTH: Final = 128
@@ -30,10 +27,8 @@ _PLACEHOLDER_IDS: Final = frozenset(
 
 
 @dataclass(frozen=True)
-class MachineIdentity(RecordWithDefaults):
-    """The IDs that the machine reported when it last became ready. They reveal another machine with its node name."""
-
-    annotation = f"{names.GROUP}/machine-identity"
+class MachineIdentity:
+    """The IDs that a kubelet reports. They reveal another machine that uses a slot's node name."""
 
     system_uuid: str = ""
     """The node's `systemUUID`, which identifies the mainboard, in a normalized form."""

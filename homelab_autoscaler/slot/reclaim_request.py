@@ -3,8 +3,7 @@
 This module also reads the return grace period, which follows a reclaim.
 
 A request is identified by its timestamp and the node's UID. The timestamp is only compared for equality, as a string,
-because the machine's clock may be wrong by years. The last handled request is stored on the slot, so that a repeat is
-recognized even after a leader change.
+because the machine's clock may be wrong by years. A request is pending until the operator removes it from the node.
 
 The annotations are compatible with https://github.com/finos/5-spot. See docs/design/reclaim.md.
 """
@@ -19,14 +18,13 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import MAX_SCALAR_LENGTH
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.record import Record, Text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 
 _TRUE: Final = "true"
 MAX_REASON_LENGTH: Final = 1024
@@ -62,21 +60,6 @@ class ReclaimRequest:
         return f"{self.node_uid}/{self.requested_at}"
 
 
-@dataclass(frozen=True)
-class LastReclaim(Record):
-    """The last reclaim request that the operator carried out, so that it is not carried out twice."""
-
-    annotation = f"{names.GROUP}/last-reclaim"
-    operator_only = True
-
-    node_uid: Text = ""
-    """The node that had the request."""
-    requested_at: Text = ""
-    """The timestamp of the request."""
-    reclaim_uid: Text = ""
-    """The NodeReclaim that carried it out."""
-
-
 def read_reclaim_request(node: CoreNode | None) -> ReclaimRequest | None:
     """Return the node's reclaim request, or None. Only the exact value `true` counts as a request."""
     if node is None or node.metadata.annotations.get(names.ANNOTATION_RECLAIM_REQUESTED) != _TRUE:
@@ -92,12 +75,6 @@ def read_reclaim_request(node: CoreNode | None) -> ReclaimRequest | None:
     )
 
 
-def is_already_handled(request: ReclaimRequest, slot: Node) -> bool:
-    """Return whether this exact request has already been carried out."""
-    last = LastReclaim.read(slot)
-    return last is not None and (last.node_uid, last.requested_at) == (request.node_uid, request.requested_at)
-
-
 def is_reclaimable(slot: Node, schedules: Iterable[ScheduledMachine]) -> bool:
     """Return whether the slot or one of its ScheduledMachines enables reclaim by setting `killIfCommands`."""
     if slot.spec.probe is not None:
@@ -108,11 +85,15 @@ def is_reclaimable(slot: Node, schedules: Iterable[ScheduledMachine]) -> bool:
 def pending_reclaim_request(
     node: CoreNode | None, slot: Node, schedules: Iterable[ScheduledMachine]
 ) -> ReclaimRequest | None:
-    """Return the node's reclaim request if the slot is reclaimable and has not handled it yet, or None."""
+    """Return the node's reclaim request if the slot is reclaimable, or None."""
     request = read_reclaim_request(node)
-    if request is None or not is_reclaimable(slot, schedules) or is_already_handled(request, slot):
-        return None
-    return request
+    return request if request is not None and is_reclaimable(slot, schedules) else None
+
+
+def recorded_request(reclaim: NodeReclaim) -> ReclaimRequest:
+    """Return the latest request that a NodeReclaim carries out. Its `requested_at` is "" if it has had none."""
+    requested_at = reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, "")
+    return ReclaimRequest(reclaim.status.node_name, reclaim.spec.node_uid, requested_at, reclaim.spec.reason)
 
 
 def return_grace_end(slot: Node) -> datetime | None:

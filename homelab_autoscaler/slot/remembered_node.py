@@ -129,7 +129,7 @@ _NFD_LABEL_LIST: Final = "nfd.node.kubernetes.io/feature-labels"
 
 @dataclass(frozen=True)
 class RememberedNode(Record):
-    """The labels, taints, annotations and resources of the machine's last ready node. Remove it to forget them."""
+    """The hardware IDs, metadata and resources of the machine's last ready node. Remove it to forget all of them."""
 
     annotation = f"{names.GROUP}/remembered-node"
     operator_only = True
@@ -142,7 +142,7 @@ class RememberedNode(Record):
     uid: str = ""
     """The node's UID. If a key disappears from the node with this UID, the operator forgets the key."""
     system_uuid: str = ""
-    """The ID of the mainboard. Another machine with the same node name does not get the metadata."""
+    """The ID of the mainboard. It reveals another machine that uses the node's name."""
     machine_id: str = ""
     """The ID of the operating system installation."""
     architecture: str = ""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.sources import MAINTENANCE, current_sources
+from homelab_autoscaler.maintenance.conditions import boot_failed_condition
 from homelab_autoscaler.maintenance.plan import next_wake, plan_wakes, upgrade_wait_end
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.views.models import MaintenanceReport
 
 if TYPE_CHECKING:
@@ -31,7 +31,6 @@ def maintenance_report(
     if wake is not None and wake.should_start(now):
         wake = plan_wakes([snapshot, *others], settings)[snapshot.slot.name]
     is_due = wake is not None and wake.at is not None and wake.at <= now
-    record = MaintenanceRecord.read(snapshot.slot)
     ends = (entry.until for entry in snapshot.slot.status.requests if entry.source == MAINTENANCE.call)
     return MaintenanceReport(
         next_at=None if wake is None or is_due else wake.at,
@@ -40,5 +39,5 @@ def maintenance_report(
         running=running,
         ends_at=next(ends, None) if running else None,
         extended_until=upgrade_wait_end(snapshot) if running else None,
-        failed=record is not None and record.failures > 0,
+        failed=boot_failed_condition(snapshot) is not None,
     )

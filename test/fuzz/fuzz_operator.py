@@ -50,16 +50,14 @@ from homelab_autoscaler.schedule.parser import parse_override
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import identify_job
-from homelab_autoscaler.slot.local_storage import LocalStorage
 from homelab_autoscaler.slot.lock import read_lock
-from homelab_autoscaler.slot.machine_identity import MachineIdentity
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeRecord
-from homelab_autoscaler.slot.reclaim_request import LastReclaim, read_reclaim_request
+from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
 from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -141,7 +139,7 @@ def annotations(data):
     assert_short(repr(pause and pause.deadline), repr(PowerOnRecord.read(slot)))
     assert_short(shutdowns.job_name, shutdowns.claim_uid, shutdowns.job_lost_reason, shutdowns.last_error)
     assert ShutdownRecord.parse(shutdowns.serialize()) is not None
-    for record_type in (PendingShutdown, PowerTest, ProbeRecord, LocalStorage, LastReclaim, MachineIdentity):
+    for record_type in (PendingShutdown, PowerTest, ProbeRecord):
         assert_short(repr(record_type.read(slot)))
     for record_type in record_types().values():
         if (record := record_type.read(slot)) is not None:

@@ -10,7 +10,6 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.runtime import ApiError, MergePatch
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(900)]
@@ -104,7 +103,6 @@ def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, poo
     claim = wait_until_ready(pool, slot)
     assert claim.spec.request.call is Call.MAINTENANCE
     configure(pool, "maintained", maintenance={"afterOff": "14d"})
-    assert_cannot_be_forged(pool, slot, MaintenanceRecord.annotation)
 
     cordon(pool, slot, on=True)
     configure(pool, "maintained", maintenance={"duration": "1s"})
@@ -115,7 +113,5 @@ def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, poo
     assert active_claims(pool, slot)[0].wants_machine
 
     cordon(pool, slot, on=False)
-    pool.until(
-        "the off time restarts", lambda: MaintenanceRecord.read(pool.slot(slot)).off_since > claim.status.ready_at
-    )
+    pool.until("it is off", lambda: (status := pool.slot(slot).status).last_shutdown_time and status.last_claim)
     assert (cluster.commands(slot), pool.slot(slot).status.last_claim.reason) == (["on", "off"], "Expired")

@@ -1,14 +1,13 @@
 """The NodeReclaim controller: ejects a machine's pods, keeps the machine reclaimed, then returns it.
 
 To *eject* is to cordon the node and delete its pods at once, without a regular drain. A *reclaim request* is a set of
-node annotations that the owner or the agent writes. It is *handled* once the pods are gone and the slot's
-`last-reclaim` annotation names the request. The *request controller* in `request.py` creates the NodeReclaim for it.
+node annotations that the owner or the agent writes. It is *handled* once the pods are gone and those annotations
+are removed. The *request controller* in `request.py` creates the NodeReclaim for it.
 
 A NodeReclaim can also exist without a request. A user can create one directly, and the operator creates a
 *power-button reclaim* for a machine that its owner powered on and that no claim requests.
 
-The current stage depends on the `last-reclaim` annotation and on whether the NodeReclaim is being deleted.
-`status.phase` only reports the stage: EJECTING, then HELD while the machine stays reclaimed, then RETURNING. This
+`status.phase` is EJECTING, then HELD while the machine stays reclaimed, then RETURNING. A new request ejects again. This
 controller sends no power commands. The only Job that it runs is the *leave Job*, from the slot's `reclaimPodSpec`.
 
 See docs/design/reclaim.md.
@@ -17,7 +16,7 @@ See docs/design/reclaim.md.
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api import names
 from homelab_api.conditions import merge_conditions, new_condition
@@ -33,7 +32,7 @@ from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim, forget_reclaimed_boot
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result, patch_metadata, reread
-from homelab_autoscaler.slot.reclaim_request import LastReclaim, is_already_handled, read_reclaim_request
+from homelab_autoscaler.slot.reclaim_request import read_reclaim_request, recorded_request
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -41,7 +40,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.reclaim.eject import Ejector, EjectProgress
+    from homelab_autoscaler.reclaim.eject import Ejector
     from homelab_autoscaler.runtime import Request
 
 T = TypeVar("T")
@@ -52,18 +51,6 @@ _HELD_POLL_INTERVAL: Final = 30.0
 """Seconds between reconciles after the ejection. Pods are not watched, and a new one can tolerate all taints."""
 _REMINDER_INTERVAL: Final = timedelta(days=1)
 """How often an event reminds users that a machine is still reclaimed."""
-
-
-class _RequestKey(NamedTuple):
-    """The node UID and timestamp that identify a reclaim request. Either can be "" if there was no request."""
-
-    node_uid: str
-    requested_at: str
-
-    @property
-    def identity(self) -> str:
-        """The key in the format of `ReclaimRequest.identity`."""
-        return f"{self.node_uid}/{self.requested_at}"
 
 
 class ReclaimReconciler:
@@ -128,20 +115,27 @@ class ReclaimReconciler:
         return self._keep_reclaimed(snapshot, reclaim, steps)
 
     def _eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
-        """Advance the ejection, and record the request as handled on the slot when it is done."""
-        if reclaim.deleting and snapshot.was_ejected(reclaim):
+        """Advance the ejection, and remove the request from the node when it is done."""
+        request, latest = recorded_request(reclaim), snapshot.reclaim_request
+        is_new = latest is not None and latest.identity != request.identity
+        if reclaim.deleting and snapshot.was_ejected(reclaim) and is_new:
             # This NodeReclaim has done its ejection, so the owner must have made a new request during the return. The
             # new request blocks power commands by itself and gets its own NodeReclaim.
             with self._ejector.eject_if_unrecorded(snapshot):
                 self._remove_finalizer(reclaim)
             return Result()
         by_power_button = reclaim.spec.source is ReclaimSource.POWER_BUTTON
-        if by_power_button and snapshot.reclaim_request is not None and not reclaim.deleting:
+        if by_power_button and latest is not None and not reclaim.deleting:
             # The request controller is about to convert this into a regular NodeReclaim for the new request.
             return Result(requeue_after=_POLL_INTERVAL)
-        request_key = _request_to_handle(snapshot, reclaim)
+        # A NodeReclaim that is being deleted takes no newer request, which would be dropped along with it.
+        if latest is not None and is_new and latest.has_timestamp and not reclaim.deleting:
+            request = latest
+            with steps.attempt(Step.RECORD):
+                metadata = {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED_AT: latest.requested_at}}
+                reclaim = patch_metadata(self._deps.client, reclaim, metadata, spec={"nodeUid": latest.node_uid})
         # A NodeReclaim that was created without a request is identified by its own UID.
-        request_id = request_key.identity if request_key.requested_at else reclaim.uid
+        request_id = request.identity if request.requested_at else reclaim.uid
         reason = reclaim.spec.reason or "no reason given"
         # Schedules stay enabled if the owner only powered the machine on, because a window may end that kind of
         # reclaim. They also stay enabled if the machine was returned, which deletes the NodeReclaim.
@@ -152,40 +146,24 @@ class ReclaimReconciler:
         if not progress.done:
             self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions, steps)
             return Result(requeue_after=_POLL_INTERVAL)
-        # A recorded request is removed from the node and never disables a schedule again.
-        if not steps.failed(Step.DISABLE_SCHEDULE):
-            with steps.attempt(Step.RECORD):
-                self._record_as_handled(snapshot, reclaim, request_key)
-        if steps.failed(Step.DISABLE_SCHEDULE, Step.RECORD):
-            return self._continue_unrecorded(snapshot, reclaim, steps, progress)
-        self._ejector.forget(request_id)
+        is_complete = not steps.failed(Step.DISABLE_SCHEDULE, Step.RECORD)
         # The node's annotations may already belong to a newer request, which must be kept.
         on_node = read_reclaim_request(snapshot.node)
-        if snapshot.node is not None and on_node is not None and on_node.identity == request_key.identity:
+        if is_complete and snapshot.node is not None and on_node is not None and on_node.identity == request.identity:
             with steps.attempt(Step.CLEAR_REQUEST):
                 clear_request(self._deps.client, snapshot.node)
-        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions, steps)
+        phase = ReclaimPhase.HELD if is_complete else ReclaimPhase.EJECTING
+        self._update_status(reclaim, phase, snapshot, progress.conditions, steps)
+        if not is_complete or steps.failed(Step.CLEAR_REQUEST, Step.UPDATE_STATUS):
+            if reclaim.deleting or (steps.has_transient_error and not progress.timed_out):
+                return Result()
+            leave = self._run_leave_job(snapshot, reclaim, steps)  # It does not wait for a step that keeps failing.
+            self._update_status(reclaim, phase, snapshot, [*progress.conditions, *leave.conditions], steps)
+            return Result(requeue_after=_seconds_until(leave.requeue_at, snapshot.now))
+        self._ejector.forget(request_id)
         message = f"the owner reclaimed the machine: {reason}"
         self._deps.recorder.event(snapshot.slot, "Warning", events.MACHINE_RECLAIMED, message)
         return Result(requeue_after=_POLL_INTERVAL)
-
-    def _continue_unrecorded(
-        self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner, progress: EjectProgress
-    ) -> Result:
-        """Run the steps that follow the ejection, although the request cannot be recorded as handled yet."""
-        if reclaim.deleting or (steps.has_transient_error and not progress.timed_out):
-            self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions, steps)
-            return Result()
-        leave = self._run_leave_job(snapshot, reclaim, steps)
-        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, [*progress.conditions, *leave.conditions], steps)
-        return Result(requeue_after=_seconds_until(leave.requeue_at, snapshot.now))
-
-    def _record_as_handled(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, request_key: _RequestKey) -> None:
-        """Write the slot's `last-reclaim` annotation."""
-        # Without a request, the NodeReclaim's creation time is used as the request time.
-        requested_at = request_key.requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
-        handled = LastReclaim(request_key.node_uid, requested_at, reclaim.uid)
-        patch_metadata(self._deps.client, snapshot.slot, {"annotations": handled.to_annotation()})
 
     def _run_leave_job(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> LeaveJobResult:
         with steps.attempt(Step.LEAVE):
@@ -206,7 +184,6 @@ class ReclaimReconciler:
             if reclaim.spec.reason != (reason := manual_power_on.button_reclaim_reason(snapshot)):
                 with steps.attempt(Step.RECORD):
                     reclaim = patch_metadata(self._deps.client, reclaim, {}, spec={"reason": reason})
-        self._clear_handled_request(snapshot, steps)
         conditions = self._ejector.keep_empty(snapshot, reclaim, steps)
         leave = self._run_leave_job(snapshot, reclaim, steps)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, [*conditions, *leave.conditions], steps)
@@ -235,7 +212,6 @@ class ReclaimReconciler:
         deleted_at = reclaim.metadata.deletion_timestamp or snapshot.now
         with steps.attempt(Step.RESTORE):
             self._restorer.restore(snapshot, deleted_at)
-        self._clear_handled_request(snapshot, steps)
         self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, (), steps)
         if steps.failed(Step.RESTORE):
             return Result()  # The NodeReclaim keeps blocking power commands, because the grace period may be missing.
@@ -265,17 +241,6 @@ class ReclaimReconciler:
         self._deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=DEDUPE_BY_REASON)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, (), steps)
         return Result(requeue_after=self._deps.protection.recheck_after(snapshot.node_name))
-
-    def _clear_handled_request(self, snapshot: SlotSnapshot, steps: StepRunner) -> None:
-        """Remove the node annotations of a request that has already been handled."""
-        reclaim_request = read_reclaim_request(snapshot.node)
-        if (
-            snapshot.node is not None
-            and reclaim_request is not None
-            and is_already_handled(reclaim_request, snapshot.slot)
-        ):
-            with steps.attempt(Step.CLEAR_REQUEST):
-                clear_request(self._deps.client, snapshot.node)
 
     def _update_status(
         self,
@@ -324,19 +289,6 @@ def _seconds_until(time: datetime | None, now: datetime) -> float | None:
 def return_hint(slot_name: str) -> str:
     """Return the hint that tells a user how to return the machine."""
     return f"To return it to its pool, run `homelab-autoscaler return {slot_name}`"
-
-
-def _request_to_handle(snapshot: SlotSnapshot, reclaim: NodeReclaim) -> _RequestKey:
-    """Return the key of the request that this ejection handles.
-
-    This is normally the latest request on the node. A NodeReclaim that is being deleted only handles its original
-    request, so that a newer one is not dropped along with it.
-    """
-    latest = snapshot.reclaim_request
-    if latest is None or not latest.has_timestamp or reclaim.deleting:
-        requested_at = reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, "")
-        return _RequestKey(reclaim.spec.node_uid, requested_at)
-    return _RequestKey(latest.node_uid, latest.requested_at)
 
 
 def setup(manager: Manager, deps: ControllerDependencies, ejector: Ejector) -> None:

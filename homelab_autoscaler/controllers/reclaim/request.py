@@ -21,7 +21,7 @@ from homelab_autoscaler.reclaim.request import clear_request, set_request_time
 from homelab_autoscaler.runtime import AlreadyExistsError, ControllerBuilder, Manager, MergePatch, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.reclaim_request import is_already_handled, read_reclaim_request
+from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -64,9 +64,6 @@ class ReclaimRequestReconciler:
                 self._warn_unhandled(node, reclaim_request)
             elif protection_reason := self._deps.protection.removal_reason(node.name, node):
                 self._reject(node, reclaim_request, protection_reason, cluster_api_schedules)
-            return Result()
-        if is_already_handled(reclaim_request, snapshot.slot):  # Only the annotations are left to remove.
-            clear_request(self._deps.client, node)
             return Result()
         if protection_reason := self._deps.protection.removal_reason(node.name, node, snapshot.slot):
             self._reject(node, reclaim_request, protection_reason, [snapshot.slot, *snapshot.schedules])

@@ -11,8 +11,8 @@ from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import annotation_repair, events
+from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
-from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_changes
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
@@ -23,14 +23,12 @@ from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
+from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.device_conflicts import (
-    PowerDevices,
     SharedDevices,
-    device_record,
     find_device_conflicts,
     shared_device_record,
 )
-from homelab_autoscaler.slot.local_storage import LocalStorage
 from homelab_autoscaler.slot.lock import LockKind, read_lock
 
 if TYPE_CHECKING:
@@ -90,17 +88,6 @@ def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     return stop_and_requeue(deps, snapshot)
 
 
-def record_local_storage(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Report whether the node is kept while the machine is off, and store the evidence before a drain can remove it."""
-    if snapshot.slot.spec.probe:
-        return StepResult()
-    finding, condition = deps.node_deleter.retention.assess(snapshot)
-    if finding == LocalStorage.read(snapshot.slot):
-        return StepResult(conditions=(condition,))
-    patch_metadata(deps.client, snapshot.slot, {"annotations": LocalStorage.changes(snapshot.slot, finding)})
-    return stop_and_requeue(deps, snapshot)
-
-
 def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Release the lock of an operation that a reclaim interrupted. Nothing else would release it."""
     if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim) or snapshot.unfinished_jobs():
@@ -146,20 +133,14 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     return result
 
 
-def record_power_devices(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record the power devices of a valid slot, so that it keeps them if another slot refers to them later."""
-    changes = PowerDevices.changes(snapshot.slot, device_record(snapshot.slot))
-    was_patched = patch_slot_records(deps.client, deps.recorder, snapshot.slot, changes)
-    return stop_and_requeue(deps, snapshot) if was_patched else CONTINUE
+def record_machine(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Store the power devices that the slot shares, and its machine's address. Return True if the slot was patched."""
+    changes = shared_device_changes(deps, snapshot.slot) | _address_changes(snapshot)
+    return patch_slot_records(deps.client, deps.recorder, snapshot.slot, changes)
 
 
-def record_shared_devices(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record which power devices another slot uses too, so that deleting that slot does not allow a shutdown."""
-    return stop_and_requeue(deps, snapshot) if update_shared_devices(deps, snapshot.slot) else CONTINUE
-
-
-def update_shared_devices(deps: Dependencies, slot: Node) -> bool:
-    """Bring a slot's `shared-devices` annotation up to date. Return True if the slot was patched."""
+def shared_device_changes(deps: Dependencies, slot: Node) -> dict[str, str | None]:
+    """Return the change to `shared-devices`. With that record, deleting the other slot does not allow a shutdown."""
     conflicts = []
     for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
         other = deps.snapshots.read(conflict.other.namespace, conflict.other.name, include_deleted=True)
@@ -168,25 +149,18 @@ def update_shared_devices(deps: Dependencies, slot: Node) -> bool:
     record = shared_device_record(
         slot, conflicts, lambda uid: any(other.uid == uid for other in deps.cached.slots.list())
     )
-    return patch_slot_records(deps.client, deps.recorder, slot, SharedDevices.changes(slot, record))
+    return SharedDevices.changes(slot, record)
 
 
-def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record the identity of a ready machine on its slot if the readiness gate did not.
-
-    The identity is the set of IDs that the node reports. It is used to detect a node that belongs to another machine.
-    The gate does not record it if the claim was already ready, or if the gate no longer held the lock.
-    """
+def _address_changes(snapshot: SlotSnapshot) -> dict[str, str]:
+    """Return the change to `last-address`, from which Wake-on-LAN takes the subnet of a machine that is off."""
     slot, claim, node = snapshot.slot, snapshot.owning_claim, snapshot.node
-    if claim is None or claim.phase is not ClaimPhase.READY or node is None or read_lock(slot) is not None:
-        return CONTINUE
-    if snapshot.unusable_reason or snapshot.identity.maybe_wrong_message:
-        return CONTINUE  # The node cannot accept pods, or it may be another slot's machine.
-    existing = slot.metadata.annotations
-    missing = {key: value for key, value in identity_annotations(slot, node).items() if key not in existing}
-    if missing:
-        patch_metadata(deps.client, slot, {"annotations": missing})
-    return CONTINUE
+    if claim is None or claim.phase is not ClaimPhase.READY or node is None or not uses_wake_on_lan(slot):
+        return {}
+    if snapshot.unusable_reason or snapshot.is_foreign_node:
+        return {}
+    key, address = names.ANNOTATION_LAST_ADDRESS, annotation_values.read_address(node.internal_ip)
+    return {key: address} if address and address != slot.metadata.annotations.get(key) else {}
 
 
 def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

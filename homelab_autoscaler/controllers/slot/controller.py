@@ -24,7 +24,6 @@ from homelab_autoscaler.controllers.slot import (
     cleanup,
     finalizer,
     hosts,
-    maintenance,
     operations,
     pending_shutdown,
     power_on,
@@ -115,8 +114,7 @@ STAGES: Final = (
             power_on.record_power_on,  # Reads the startup Job's pod, which the next step may delete.
             operations.watch_unsuspended_job,
             power_on.record_end_of_old_boot,
-            cleanup.record_shared_devices,
-            maintenance.update_record,
+            cleanup.record_machine,
         ),
         on_stop=END,
     ),
@@ -144,10 +142,9 @@ STAGES: Final = (
         steps=(
             status.report_last_job_failure,  # First, so that the condition is reported whichever step stops.
             cleanup.repair_annotations,  # A shutdown would read a corrupted sequence number or record as empty.
-            cleanup.record_power_devices,  # After `check_config`, because only a valid slot may keep a device.
             cleanup.record_foreign_lock,  # Starts the timeout of a lock for which an operation may have to wait.
             requests.list_requests_on_claim,
-            cleanup.record_local_storage,  # Before a drain removes the evidence.
+            status.report_node_retention,  # Before a drain removes the evidence.
             requests.sync_node,
             # No operation is due until the previous one has ended and its end is recorded.
             resolve_stopped_job,  # Before `record_missing_shutdown_job`, which would count the Job as lost.
@@ -165,7 +162,6 @@ STAGES: Final = (
             operations.follow_operation,
             # The steps below run only if no operation is in progress either.
             cleanup.clear_stale_lock,
-            cleanup.record_machine_identity,
             cleanup.clean_up_powered_off,
             cleanup.probe_power_device,
         ),

@@ -33,6 +33,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
     scale_down_patch,
 )
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, Result, get_or_none, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
@@ -70,7 +71,8 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     if names.FINALIZER_SLOT in slot.metadata.finalizers:
         for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
             # The other slot may not be reconciled before this one is gone.
-            cleanup.update_shared_devices(deps, conflict.other)
+            changes = cleanup.shared_device_changes(deps, conflict.other)
+            patch_slot_records(deps.client, deps.recorder, conflict.other, changes)
         _clean_up_node(deps, snapshot)
     for job in jobs:
         deps.jobs.delete(job)

@@ -10,17 +10,17 @@ from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet
 from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
+from homelab_autoscaler.lifecycle.node.retention import is_unreported_driver
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
 from homelab_autoscaler.lifecycle.status.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
-from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_conditions
+from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_condition
 from homelab_autoscaler.phase import next_history_expiry
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
@@ -81,6 +81,15 @@ def report_last_job_failure(_deps: ControllerDependencies, snapshot: SlotSnapsho
     return StepResult(conditions=tuple(last_job_failure(snapshot)))
 
 
+def report_node_retention(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Report whether the node is kept while the machine is off. A drain waits until a new storage driver is reported."""
+    if snapshot.slot.spec.probe:
+        return CONTINUE
+    condition = deps.node_deleter.retention.assess(snapshot)
+    result = stop_and_requeue(deps, snapshot) if is_unreported_driver(snapshot.slot, condition) else CONTINUE
+    return result | StepResult(conditions=(condition,))
+
+
 def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Copy the conditions that explain a delay to the active claim, and clear those that no longer apply."""
     claim = snapshot.owning_claim
@@ -116,12 +125,12 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         skipped_metadata_condition(snapshot),
         capacity_mismatch_condition(snapshot),
         blocked_condition(snapshot),
+        boot_failed_condition(snapshot),
         new_condition(SlotCondition.NEEDS_HUMAN, True, freeze.cause, freeze.message) if freeze else None,
     )
     for warning in filter(None, warnings):
         publish_if_changed(deps, snapshot, warning, reason=warning.type)
         changes.append(warning)
-    changes += boot_failed_conditions(slot, MaintenanceRecord.read(slot))
     renamed = conditions.renamed_node_condition(snapshot, deps.cached.slots_for_node)
     needs_human = renamed or _kubelet_missing(snapshot)
     # It must not replace a NeedsHuman condition that reports another problem.

@@ -1,7 +1,7 @@
 """Detects when a Node name is used by the wrong physical machine, for example through DHCP or a cloned disk.
 
 The kubelet reports two IDs: `systemUUID` from the mainboard and `machineID` from the OS installation. Together they are
-the machine's "pair", which is recorded on the slot when the machine becomes ready. A pair that no slot has recorded
+the machine's "pair", which the slot records in `remembered-node`. A pair that no slot has recorded
 means new hardware or a reinstall, and is accepted.
 
 For example, slot A's Node reports the pair that slot B recorded. That Node is the wrong machine if B's machine is not
@@ -18,13 +18,11 @@ import threading
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, PowerState
-from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.phase import observed_power
-from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.machine_identity import MACHINE_ID_FIELD, MachineIdentity
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -38,7 +36,7 @@ INDEX_REPORTED_ID: Final = "reported-id"
 
 WRONG_MACHINE_HINT: Final = (
     "Restore the machine's original node name. If the machine now belongs to this slot, remove the annotation "
-    f"{MachineIdentity.annotation} from the other slot"
+    f"{RememberedNode.annotation} from the other slot"
 )
 """Tells the user how to resolve a wrong machine."""
 
@@ -70,18 +68,15 @@ def reported_identity(node: CoreNode) -> MachineIdentity:
     return MachineIdentity(node_info.system_uuid, node_info.machine_id).sanitized()
 
 
-def identity_annotations(slot: Node, node: CoreNode) -> dict[str, str]:
-    """Return the slot annotations for a ready machine: its IDs and, for Wake-on-LAN, its IP address."""
-    identity = reported_identity(node)
-    annotations = identity.to_annotation() if identity.id_keys else {}
-    if uses_wake_on_lan(slot) and (address := annotation_values.read_address(node.internal_ip)):
-        annotations[names.ANNOTATION_LAST_ADDRESS] = address
-    return annotations
+def recorded_identity(slot: Node) -> MachineIdentity:
+    """Return the IDs of the slot's remembered Node. They are empty if it has none."""
+    record = RememberedNode.read(slot)
+    return MachineIdentity(record.system_uuid, record.machine_id) if record else MachineIdentity()
 
 
 def recorded_identity_index_keys(slot: Node) -> Iterable[str]:
     """Return a slot's `INDEX_RECORDED_IDENTITY` key."""
-    pair = MachineIdentity.read(slot).pair
+    pair = recorded_identity(slot).pair
     return (pair,) if pair else ()
 
 
@@ -140,7 +135,7 @@ class IdentityChecker:
 
     def _find_under_other_name(self, slot: Node) -> str:
         """Return the name of the only other Ready Node that is this slot's machine, or ""."""
-        recorded = MachineIdentity.read(slot)
+        recorded = recorded_identity(slot)
         if self.slot_with_pair(recorded.pair) is None:
             return ""  # No record, or one shared by clones.
         ready = self.ready_nodes_with_id(recorded.system_uuid_key, exclude=slot.spec.kubernetes_node_name)
@@ -259,7 +254,7 @@ class IdentityChangeTracker:
         if matching_slot is not None:
             swapped.add(matching_slot.spec.kubernetes_node_name)
         for slot in self._slots_for_node(node.name):
-            recorded = MachineIdentity.read(slot)
+            recorded = recorded_identity(slot)
             if self._checker.slot_with_pair(recorded.pair) is None:
                 continue  # No record, or one shared by clones.
             candidates = self._checker.nodes_with_id(recorded.system_uuid_key)

@@ -19,7 +19,7 @@ from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import applied_keys
 from homelab_autoscaler.lifecycle.node.features import with_features
-from homelab_autoscaler.lifecycle.node.identity import reported_identity
+from homelab_autoscaler.lifecycle.node.identity import recorded_identity, reported_identity
 from homelab_autoscaler.phase import labels_in_service
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, EventRecorder
+    from homelab_autoscaler.slot.machine_identity import MachineIdentity
 
 
 def restore_patch(snapshot: SlotSnapshot) -> JsonObject:
@@ -186,7 +187,7 @@ def _record_of(
     if snapshot.power is PowerState.ON:
         annotations |= {key: previous.annotations[key] for key in changing.intersection(previous.changing_annotations)}
 
-    identity = reported_identity(node)
+    identity = _identity_to_record(snapshot, node)
     record = RememberedNode(
         name=node.name,
         uid=node.uid,
@@ -202,6 +203,16 @@ def _record_of(
     )
     record = _without_spec_keys(record.sanitized(), snapshot, node, from_spec)
     return with_features(record, old, snapshot, node, drivers).bounded()
+
+
+def _identity_to_record(snapshot: SlotSnapshot, node: CoreNode) -> MachineIdentity:
+    """Return the Node's IDs, or the recorded ones if the Node may be another slot's machine.
+
+    IDs that two slots have recorded count as those of clones. A slot without IDs accepts that once its claim is ready.
+    """
+    recorded, claim = recorded_identity(snapshot.slot), snapshot.owning_claim
+    is_accepted = not recorded.id_keys and claim is not None and claim.status.ready_at is not None
+    return recorded if snapshot.identity.maybe_wrong_message and not is_accepted else reported_identity(node)
 
 
 def _without_spec_keys(

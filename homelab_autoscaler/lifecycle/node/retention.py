@@ -2,18 +2,19 @@
 
 Storage systems treat a deleted Node as permanently removed, and some then delete its volumes. With `nodeObjects: Auto`,
 the Node is therefore kept if it has any sign of node-local storage. A CSI driver deregisters when its pod stops, so the
-answer is stored on the slot while the machine runs. The Node is deleted only if neither the stored nor the current
-answer requires it. See docs/guides/storage.md.
+slot's `NodeKept` condition keeps the answer from when the machine last ran. The Node is deleted only if neither that
+answer nor the current one requires it. See docs/guides/storage.md.
 """
 
 from __future__ import annotations
 
 import threading
 from datetime import timedelta
+from enum import StrEnum
 from fnmatch import fnmatchcase
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from homelab_api.conditions import new_condition
+from homelab_api.conditions import find_condition, new_condition, sanitize_message
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CSINode, PersistentVolume
 from homelab_api.v2alpha1 import NodeObjects, PowerState, SlotCondition
@@ -21,10 +22,11 @@ from homelab_autoscaler.phase import is_being_scaled_down
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError
-from homelab_autoscaler.slot.local_storage import LocalStorage, StorageReason
 from homelab_autoscaler.slot.remembered_node import is_restricted_label
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from homelab_api.core import CoreNode
     from homelab_api.core.storage import NodeSelectorTerm
     from homelab_api.meta import Condition
@@ -52,6 +54,24 @@ _DRIVER_STARTUP_TIME: Final = timedelta(minutes=10)
 _VOLUME_LIST_MAX_AGE: Final = 60.0
 """Seconds for which all slots share one list of PersistentVolumes. A deletion always uses a new list."""
 _KEPT: Final = "the Node object is kept while the machine is off, because "
+_ALTHOUGH: Final = ", although "
+_MAX_DETAIL_LENGTH: Final = 400
+
+
+class StorageReason(StrEnum):
+    """Why `Auto` keeps a Node. The values are reasons of the `NodeKept` condition."""
+
+    DRIVER = "StorageDriver"
+    FINALIZER = "Finalizer"
+    VOLUME = "PinnedVolume"
+    UNKNOWN = "StorageUnknown"
+
+
+class LocalStorage(NamedTuple):
+    """A sign of node-local storage, with a clause that describes it."""
+
+    reason: StorageReason
+    detail: str
 
 
 class NodeRetention:
@@ -75,24 +95,22 @@ class NodeRetention:
             return False  # The owner may have suspended the machine. The cordon keeps pods away when it resumes.
         if _policy(snapshot) is NodeObjects.DELETE:
             return True
-        return _stored_finding(snapshot.slot) is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
+        reported = _reported_finding(snapshot.slot.status.conditions)
+        return reported is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
 
-    def assess(self, snapshot: SlotSnapshot) -> tuple[LocalStorage | None, Condition]:
-        """Return the finding to store on the slot, and the slot's `NodeKept` condition.
+    def assess(self, snapshot: SlotSnapshot) -> Condition:
+        """Return the slot's `NodeKept` condition.
 
         A running machine is inspected whatever the pool's setting is, because that can change while the machine is off.
         """
-        stored = finding = _stored_finding(snapshot.slot)
-        node = snapshot.node
+        finding, node = _reported_finding(snapshot.slot.status.conditions), snapshot.node
         if node is not None and not snapshot.is_foreign_node and not snapshot.shutdown_record.in_progress:
             if snapshot.power is PowerState.ON:
                 current = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
-                stored = finding = current if _replaces(current, stored, snapshot) else stored
-            elif stored is None and _policy(snapshot) is NodeObjects.AUTO and _configured_reason(snapshot) is None:
+                finding = current if _replaces(current, finding, snapshot) else finding
+            elif finding is None and _policy(snapshot) is NodeObjects.AUTO and _configured_reason(snapshot) is None:
                 finding = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
-                # Storing the finding ends the reads for a machine that is off. A failed read is repeated instead.
-                stored = None if finding is None or finding.reason is StorageReason.UNKNOWN else finding
-        return stored, _condition(snapshot, finding)
+        return _condition(snapshot, finding)
 
     def _inspect(self, slot: Node, node: CoreNode, max_list_age: float) -> LocalStorage | None:
         """Return the current finding. The driver comes first, because it is the only sign that a shutdown removes."""
@@ -114,7 +132,7 @@ class NodeRetention:
             errors.append("its CSI drivers are unknown until the machine has booted")
         if not detail and errors:
             detail = f"the node may have local storage, and {errors[0]}"
-        return LocalStorage(reason, detail).sanitized() if detail else None
+        return LocalStorage(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH)) if detail else None
 
     def _find_local_driver(self, node: CoreNode) -> str | None:
         csi_node = get_or_none(self._client, CSINode, node.name)
@@ -146,14 +164,23 @@ class NodeRetention:
         return name
 
 
-def _stored_finding(slot: Node) -> LocalStorage | None:
-    """Return the slot's stored finding. `kubectl replace` removes the annotation, but not the `NodeKept` condition."""
-    reported = (
-        LocalStorage(StorageReason.DRIVER, "the node uses a node-local storage driver")
-        for entry in slot.status.conditions
-        if (entry.type, entry.reason) == (SlotCondition.NODE_KEPT, StorageReason.DRIVER)
-    )
-    return LocalStorage.read(slot) or next(reported, None)
+def is_unreported_driver(slot: Node, condition: Condition) -> bool:
+    """Return whether a result of `assess` shows a storage driver that the slot's status does not show yet."""
+    return _is_driver(_reported_finding([condition])) and not _is_driver(_reported_finding(slot.status.conditions))
+
+
+def _is_driver(finding: LocalStorage | None) -> bool:
+    return finding is not None and finding.reason is StorageReason.DRIVER
+
+
+def _reported_finding(conditions: Sequence[Condition]) -> LocalStorage | None:
+    """Return the finding in the `NodeKept` condition. One that `Delete` overrides may be a driver, and counts as one."""
+    condition = find_condition(conditions, SlotCondition.NODE_KEPT)
+    if condition is None or condition.reason not in {*StorageReason, DELETED_DESPITE_STORAGE}:
+        return None
+    if condition.reason == DELETED_DESPITE_STORAGE:
+        return LocalStorage(StorageReason.DRIVER, condition.message.partition(_ALTHOUGH)[2])
+    return LocalStorage(StorageReason(condition.reason), condition.message.removeprefix(_KEPT))
 
 
 def _is_down_since_before_slot(node: CoreNode, slot: Node) -> bool:
@@ -189,7 +216,7 @@ def _replaces(current: LocalStorage | None, stored: LocalStorage | None, snapsho
     A driver is also missing after a drain, after Cluster Autoscaler has evicted its pod, and for a while after a boot.
     So a stored finding is dropped only while the node is in normal use.
     """
-    if stored is None or (current is not None and current.reason is StorageReason.DRIVER):
+    if stored is None or _is_driver(current):
         return True
     if current is not None and current.reason is StorageReason.UNKNOWN:
         return False
@@ -223,7 +250,8 @@ def _configured_reason(snapshot: SlotSnapshot) -> tuple[str, str] | None:
 
 def _condition(snapshot: SlotSnapshot, finding: LocalStorage | None) -> Condition:
     kept = _configured_reason(snapshot)
-    if kept is None and finding is not None and _policy(snapshot) is NodeObjects.AUTO:
+    # A driver takes precedence over a setting, because the setting can change while the machine is off.
+    if finding is not None and (_is_driver(finding) if kept else _policy(snapshot) is NodeObjects.AUTO):
         kept = finding.reason, finding.detail
     if kept is not None:
         reason, clause = kept
@@ -233,6 +261,6 @@ def _condition(snapshot: SlotSnapshot, finding: LocalStorage | None) -> Conditio
     elif finding is None or finding.reason is StorageReason.UNKNOWN:
         reason, clause = "PoolSetting", "the Group sets nodeObjects: Delete"
     else:
-        reason, clause = DELETED_DESPITE_STORAGE, f"the Group sets nodeObjects: Delete, although {finding.detail}"
+        reason, clause = DELETED_DESPITE_STORAGE, f"the Group sets nodeObjects: Delete{_ALTHOUGH}{finding.detail}"
     message = f"the Node object is deleted after a power-off, because {clause}"
     return new_condition(SlotCondition.NODE_KEPT, False, reason, message)

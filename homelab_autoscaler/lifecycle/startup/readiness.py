@@ -35,7 +35,6 @@ from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.node.applied import report_applied
-from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.memory import mark_pool_member, restore_patch
 from homelab_autoscaler.lifecycle.node.patches import (
     foreign_namespace,
@@ -388,9 +387,9 @@ def mark_claim_ready(ctx: TransitionContext) -> None:
 
 
 def unlock_and_report(ctx: TransitionContext) -> None:
-    """Release the lock, record the machine's identity in the same patch, and report the slot as ready."""
+    """Release the lock, and report the slot as ready."""
     claim, node = ctx.require_claim(), ctx.end.node
-    slot = ctx.deps.locks.release(ctx.slot, _identity_changes(ctx.slot, node) if node else {})
+    slot = ctx.deps.locks.release(ctx.slot)
     other_claims = tuple(entry for entry in ctx.snapshot.claims if entry.uid != claim.uid)
     ctx.deps.slot_status.write_from_uncached_node(
         replace(ctx.snapshot, slot=slot, node=node, claims=(*other_claims, claim))
@@ -430,9 +429,3 @@ def _registration_hints(slot: Node, driver_exit: DriverExit | None) -> str:
     if slot.spec.power is not None and slot.spec.power.sleep is Sleep.RESTART:
         hints += ". With spec.power.sleep: restart, the machine must restart its kubelet when it wakes"
     return hints
-
-
-def _identity_changes(slot: Node, node: CoreNode) -> dict[str, str | None]:
-    """Return the changed machine identity annotations, to write in the same patch as the unlock."""
-    current = slot.metadata.annotations
-    return {key: value for key, value in identity_annotations(slot, node).items() if value != current.get(key)}

@@ -151,7 +151,8 @@ def patch_slot_records(client: Client, recorder: EventRecorder, slot: Node, chan
     if changes:
         patch_metadata(client, slot, {"annotations": changes})
     for key, value in changes.items():
-        if key in slot.metadata.annotations and not record_types()[key].is_valid(slot.metadata.annotations[key]):
+        record_type, stored = record_types().get(key), slot.metadata.annotations.get(key)
+        if record_type is not None and stored is not None and not record_type.is_valid(stored):
             message = f"annotation {key} had an invalid value, so it was {'replaced' if value else 'removed'}"
             recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
     return bool(changes)

@@ -47,7 +47,6 @@ from homelab_autoscaler.schedule.backend.base import (
 from homelab_autoscaler.schedule.slot_schedule import has_grace_period, is_started, outlasts_window
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.table import ScheduleAction
-from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -257,10 +256,10 @@ def _plan_return(
 
     Both are None if there is no reclaim, or if it is still in progress or already being returned.
     """
-    reclaim, handled_request = snapshot.reclaim, LastReclaim.read(snapshot.slot)
-    if reclaim is None or handled_request is None or snapshot.needs_ejection(reclaim) or reclaim.deleting:
+    reclaim = snapshot.reclaim
+    if reclaim is None or snapshot.needs_ejection(reclaim) or reclaim.deleting:
         return None, None
-    status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.node_name, snapshot.now)
+    status = slot_reclaim_status(scheduled_machine, reclaim, snapshot.node_name, snapshot.now)
     status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
     # Without a claim, the returned machine would be powered off while its owner uses it.
     is_overruled = snapshot.keep_off or snapshot.is_tested_off or snapshot.is_shed

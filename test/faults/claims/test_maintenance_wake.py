@@ -14,14 +14,15 @@ from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as cli_claim
+from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = pytest.mark.faults
@@ -34,17 +35,20 @@ def enable(cluster, **fields):
 
 
 def add_overdue(cluster, name="m", *, days=15, **machine):
-    """Add a machine that has been off for `days`. Call `enable` first, or the operator removes the record."""
+    """Add a machine that has been off for `days`."""
     cluster.add_machine(name, **{**FAST, **machine})
-    store(cluster, MaintenanceRecord(START - timedelta(days=days)), name)
+    set_off_for(cluster, days, name)
 
 
-def store(cluster, value, name="m"):
-    cluster.annotate(cluster.slot(name), {MaintenanceRecord.annotation: value.serialize()})
+def set_off_for(cluster, days, name="m"):
+    since = format_time(START - timedelta(days=days))
+    has_claim = cluster.slot(name).status.last_claim is not None
+    status = {"lastShutdownTime": since, **({"lastClaim": {"finishedAt": since}} if has_claim else {})}
+    cluster.client.patch_status(cluster.slot(name), status)
 
 
-def record(cluster, name="m"):
-    return MaintenanceRecord.read(cluster.slot(name))
+def boot_failure(cluster):
+    return cluster.condition(cluster.slot(), "MaintenanceBootFailed")
 
 
 def requesting(cluster):
@@ -101,8 +105,8 @@ def test_any_time_in_the_cluster_postpones_the_wake(cluster, cause):
         cluster.delete_claim(cluster.claim_and_wait_until_ready())
     else:
         cluster.press_power_button()
-    cluster.until("it is recorded as off", lambda: record(cluster).off_since > START, within=400, step=5)
-    assert cluster.power() == "off"
+    cluster.until("it is recorded as off", lambda: last_running_at(cluster.slot()) > START, within=400, step=5)
+    cluster.until("it is off", lambda: cluster.power() == "off", within=400, step=5)
 
 
 @pytest.mark.exhaustive
@@ -124,7 +128,7 @@ def test_wake_that_waits_for_its_circuit_does_not_boot_after_the_window(cluster)
     add_overdue(cluster, slot=circuit)
     cluster.advance_to("09:03")
     assert (cluster.commands(), cluster.slot().status.last_claim.reason) == ([], "Expired")
-    assert record(cluster).failures == 0
+    assert boot_failure(cluster) is None
 
 
 def _reclaim(cluster, on):
@@ -160,13 +164,13 @@ def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
     add_overdue(cluster)
     BLOCKERS[blocker](cluster, on=True)
     cluster.run(20)
-    assert (cluster.claims(), record(cluster).last_wake_at) == ([], None)
+    assert (cluster.claims(), cluster.commands()) == ([], [])
     BLOCKERS[blocker](cluster, on=False)
     cluster.until("it is on", lambda: cluster.power() == "up", within=1000 if blocker == "reclaim" else 20, step=5)
 
 
 @pytest.mark.slow
-def test_shed_wake_is_repeated_and_is_no_failure(cluster):
+def test_shed_wake_is_no_failure(cluster):
     cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "10s"})
     start_wake(cluster)
     cluster.ups.report(LOW_BATTERY)
@@ -174,8 +178,8 @@ def test_shed_wake_is_repeated_and_is_no_failure(cluster):
     cluster.run(20)
     assert cluster.claims() == []
     cluster.ups.report(MAINS)
-    cluster.until("a second wake", lambda: job_commands(cluster) == ["on", "off", "on"], within=200, step=5)
-    assert (record(cluster).failures, record(cluster).off_since) == (0, START - timedelta(days=15))
+    cluster.run(60)
+    assert (job_commands(cluster), boot_failure(cluster)) == (["on", "off"], None)
 
 
 @pytest.mark.slow
@@ -213,7 +217,7 @@ def test_cordon_extends_the_wake_only_for_a_limited_time(cluster, monkeypatch, n
     if node_objects == "Keep":
         assert "kubectl uncordon node-m" in cluster.condition(cluster.slot(), "MaintenanceBlocked").message
         cordon(cluster, on=False)
-    store(cluster, MaintenanceRecord(START - timedelta(days=15)))
+    set_off_for(cluster, 15)
     cluster.until("a second wake", lambda: requesting(cluster) == [("m", Call.MAINTENANCE, "ready")], within=60)
     assert cluster.condition(cluster.slot(), "MaintenanceBlocked") is None
 
@@ -243,7 +247,7 @@ def test_request_joins_the_claim_without_a_power_command(cluster, cli, source, p
     cluster.annotate(cluster.slot("next"), StoredRequests(off=Off()).to_annotation())
     request(cluster, cli)
     cluster.until("requested", lambda: requesting(cluster) == [("m", call, "ready")], within=90)
-    assert (job_commands(cluster), cluster.target_size(), record(cluster).failures) == (["on"], 1, 0)
+    assert (job_commands(cluster), cluster.target_size(), boot_failure(cluster)) == (["on"], 1, None)
     cluster.annotate(cluster.slot("next"), {StoredRequests.annotation: None})
     cluster.until("the next machine is woken", lambda: cluster.power("next") == "up", within=30)
 
@@ -279,13 +283,17 @@ def test_machine_with_pods_is_left_to_a_connected_autoscaler(cluster, is_connect
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("failures", "hours"), [(1, 12), (3, 48), (999, 336)])
-def test_retry_delay_doubles_up_to_the_off_time(cluster, failures, hours):
+def test_failed_boot_is_reported_and_retried_after_the_delay(cluster, monkeypatch):
+    for name in ("_RETRY_DELAY", "_MIN_RETRY_DELAY"):
+        monkeypatch.setattr(f"homelab_autoscaler.maintenance.plan.{name}", timedelta(minutes=10))
     enable(cluster)
-    cluster.add_machine(**FAST)
-    missed_at = cluster.clock.now() - timedelta(hours=hours, seconds=-20)
-    store(cluster, MaintenanceRecord(START - timedelta(days=99), wake_missed_at=missed_at, failures=failures))
-    cluster.run(15)
-    assert cluster.claims() == []
-    cluster.run(6)
-    assert len(cluster.claims()) == 1
+    cluster.add_machine(dead=True, **FAST)
+    long_ago = format_time(START - timedelta(days=15))
+    cluster.client.patch_status(cluster.slot(), {"lastStartupTime": long_ago, "lastShutdownTime": long_ago})
+    cluster.until("the failure is reported", lambda: boot_failure(cluster), within=2000, step=10)
+    cluster.set_behaviour("m", dead=False)
+    cluster.run(540)
+    assert (requesting(cluster), "MaintenanceBootFailed" in cluster.reasons()) == ([], True)
+    cluster.until("the retry is ready", lambda: requesting(cluster) == [("m", Call.MAINTENANCE, "ready")], within=120)
+    cluster.run(2)
+    assert boot_failure(cluster) is None

@@ -9,6 +9,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Pod
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
@@ -16,7 +17,6 @@ from homelab_autoscaler.actions.script_claims import ScriptRequest
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -182,7 +182,7 @@ def test_autoscaler_shares_the_claim_of_a_background_wake(cluster, wake):
     else:
         cluster.apply_group(maintenance={"afterOff": "14d", "duration": "5m"})
         cluster.add_machine(**FAST)
-        cluster.annotate(cluster.slot(), MaintenanceRecord(START - timedelta(days=15)).to_annotation())
+        cluster.client.patch_status(cluster.slot(), {"lastShutdownTime": format_time(START - timedelta(days=15))})
     wait_until_ready(cluster)
     before = (created_claims(cluster), cluster.commands())
     assert (sources(cluster), cluster.target_size()) == ({wake}, 0)

@@ -6,7 +6,6 @@ from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from homelab_api.core import CoreNode, CSINode, PersistentVolume, VolumeAttachment
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.local_storage import LocalStorage
 
 pytestmark = pytest.mark.faults
 
@@ -110,13 +109,6 @@ def test_node_is_kept_if_storage_cannot_be_checked(cluster, path):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("value", ['{"reason":[],"detail":1}', "[" * 5000], ids=lambda text: text[:9])
-def test_unreadable_stored_answer_keeps_node(cluster, value):
-    power_off(cluster, boot(cluster), lambda: cluster.annotate(cluster.slot(), {LocalStorage.annotation: value}))
-    assert outcome(cluster) == (True, "StorageUnknown")
-
-
-@pytest.mark.exhaustive
 def test_driver_that_deregisters_keeps_node_until_machine_has_run_without_it(cluster):
     claim = boot(cluster)
     add_driver(cluster)
@@ -138,8 +130,20 @@ def test_volume_that_appears_during_drain_keeps_node_until_it_is_deleted(cluster
     assert outcome(cluster) == (True, "PinnedVolume")
     claim = boot(cluster)
     cluster.client.delete(PersistentVolume, "data")
+    cluster.run(60)  # The list of volumes is reused for a minute.
     power_off(cluster, claim)
     assert outcome(cluster) == DELETED
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("setting", ["Keep", "Delete"])
+def test_driver_is_remembered_when_the_setting_changes_to_auto(cluster, setting):
+    cluster.apply_group(nodeObjects=setting)
+    claim = boot(cluster)
+    add_driver(cluster)
+    power_off(cluster, claim, lambda: (remove_driver(cluster), cluster.apply_group(nodeObjects="Auto")))
+    assert outcome(cluster) == (True, "StorageDriver")
 
 
 def replace_slot(cluster):

@@ -5,7 +5,7 @@ import pytest
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.machine_identity import MachineIdentity
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 IDENTITY_A = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
 IDENTITY_B = ("bbbbbbbb-1111-2222-3333-444444444444", "b" * 31 + "1")
@@ -189,9 +189,9 @@ def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
         cluster.change_hardware_ids("a", *identity)
         claim = cluster.claim_and_wait_until_ready("a")
         cluster.run(5)
-        record = cluster.slot("a").metadata.annotations[MachineIdentity.annotation]
+        record = RememberedNode.read(cluster.slot("a"))
         _, machine_id = identity
-        assert (machine_id or IDENTITY_B[1]) in record, "an empty identity keeps the previous record"
+        assert record.machine_id == machine_id
         cluster.delete_claim(claim)
         cluster.until("gone", lambda claim=claim: cluster.phase(claim) == "gone")
     assert cluster.commands("a") == ["on", "off"] * 4
@@ -201,12 +201,23 @@ def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
 def test_missing_identity_of_ready_machine_is_recorded_after_restart(cluster):
     cluster.add_machine("a", hardware_ids=IDENTITY_A)
     cluster.claim_and_wait_until_ready("a")
-    cluster.client.patch(
-        Node, "a", "lab", MergePatch({"metadata": {"annotations": {MachineIdentity.annotation: None}}})
-    )
+    cluster.client.patch(Node, "a", "lab", MergePatch({"metadata": {"annotations": {RememberedNode.annotation: None}}}))
     cluster.restart()
     cluster.run(30)
-    assert IDENTITY_A[1] in cluster.slot("a").metadata.annotations[MachineIdentity.annotation]
+    assert IDENTITY_A[1] in cluster.slot("a").metadata.annotations[RememberedNode.annotation]
+
+
+@pytest.mark.slow
+def test_ids_are_kept_while_the_node_may_be_another_running_machine(cluster):
+    add_two_machines(cluster)
+    for name in ("a", "b"):
+        cluster.claim_and_wait_until_ready(name)
+    cluster.run(1)
+    node_info = {"systemUUID": IDENTITY_B[0], "machineID": IDENTITY_B[1]}
+    cluster.client.patch_status(cluster.node("a"), {"nodeInfo": node_info})
+    cluster.run(1)
+    assert cluster.node("a").status.node_info.machine_id == IDENTITY_B[1]
+    assert RememberedNode.read(cluster.slot("a")).machine_id == IDENTITY_A[1]
 
 
 def rotate_node_names(cluster, new_node_of):
@@ -243,7 +254,7 @@ def test_machines_with_swapped_node_names_are_not_powered_off(cluster, new_node_
 @pytest.mark.exhaustive
 def test_swapped_node_names_are_accepted_after_both_identities_are_cleared(cluster):
     claims = rotate_node_names(cluster, {"a": "b", "b": "a"})
-    clear_identity = MergePatch({"metadata": {"annotations": {MachineIdentity.annotation: None}}})
+    clear_identity = MergePatch({"metadata": {"annotations": {RememberedNode.annotation: None}}})
     for name in ("a", "b"):
         cluster.client.patch(Node, name, "lab", clear_identity)
     cluster.run(10)
@@ -251,7 +262,7 @@ def test_swapped_node_names_are_accepted_after_both_identities_are_cleared(clust
         assert not cluster.condition(cluster.slot(name), "WrongMachine")
         assert cluster.slot(name).status.phase == "ready"
         assert cluster.phase(claim) == "ready"
-        assert MachineIdentity.annotation in cluster.slot(name).metadata.annotations
+        assert RememberedNode.annotation in cluster.slot(name).metadata.annotations
 
 
 @pytest.mark.slow

@@ -30,7 +30,6 @@ SLOT_STEPS = {
     "patch node": (NODE_PATCH, {"tainted", "cleared"}),
     "fail claim": (RequestPattern("PATCH", ".*/nodeclaims/.+/status"), {"claim ended"}),
     "disable schedule": (RequestPattern("PATCH", ".*/scheduledmachines/[^/]+"), {"disabled", "cleared"}),
-    "record on slot": (RequestPattern("PATCH", "/apis/.*/nodes/m"), {"cleared"}),
     "create NodeReclaim": (RequestPattern("POST", ".*/nodereclaims"), {"cleared", "left"}),
     "add finalizer": (RequestPattern("PATCH", ".*/nodereclaims/m"), {"left"}),  # It also stores the Job's attempts.
     "write status": (RequestPattern("PATCH", ".*/nodereclaims/m/status"), set()),
@@ -115,7 +114,6 @@ def missing_slot_results(cluster):
         ("patch node", "policy"),
         ("fail claim", "throttled"),
         ("disable schedule", "forbidden"),
-        ("record on slot", "no response"),
         ("create NodeReclaim", "forbidden"),
         ("add finalizer", "policy"),
         ("write status", "no response"),

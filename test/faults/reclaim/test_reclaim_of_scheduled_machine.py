@@ -1,7 +1,6 @@
 """How a schedule behaves when its machine is reclaimed."""
 
 import pytest
-from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
@@ -72,20 +71,6 @@ def test_machine_returned_while_operator_is_down_is_powered_off_when_window_clos
     cluster.plane.server.faults.clear()
     cluster.until("off", lambda: cluster.power() == "off", within=1200, step=5)
     assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-def test_schedule_records_node_name_before_reclaim_has_a_status(workstation):
-    cluster = workstation
-    create_schedule_and_wait(cluster)
-    denier = RequestDenier([(RequestPattern("PATCH", ".*/nodereclaims/m/status"), RBAC_DENIAL)])
-    cluster.intercept_requests(denier.respond)
-
-    request_reclaim(cluster)
-    cluster.until("recorded", lambda: cluster.scheduled_machine().status.reclaim is not None)
-
-    assert not cluster.get(NodeReclaim, "m").status.node_name
-    assert cluster.scheduled_machine().status.reclaim.node_name == "node-m"
 
 
 @pytest.mark.exhaustive

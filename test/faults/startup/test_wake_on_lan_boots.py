@@ -28,6 +28,20 @@ def add_machine(cluster, boot_seconds=10, **slot):
     cluster.run(1)
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("card")
+def test_address_is_recorded_only_for_a_ready_machine_with_wake_on_lan(cluster):
+    add_machine(cluster)
+    cluster.add_machine("other", boot_seconds=2)
+    for name in ("m", "other"):
+        cluster.claim_and_wait_until_ready(name)
+        addresses = [{"type": "InternalIP", "address": "127.0.0.31"}]
+        cluster.client.patch_status(cluster.node(name), {"addresses": addresses})
+    cluster.run(1)
+    recorded = [cluster.slot(name).metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS) for name in ("m", "other")]
+    assert recorded == ["127.0.0.31", None]
+
+
 def test_machine_that_stays_off_is_reported_after_two_minutes_and_fails_when_announced(cluster, card):
     card.drops_packets = True
     add_machine(cluster)

@@ -22,8 +22,6 @@ RECORDS = {
         "power-on-record",
         "pending-shutdown",
         "shutdown-record",
-        "last-reclaim",
-        "power-devices",
         "shared-devices",
     )
 }

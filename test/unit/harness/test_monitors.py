@@ -35,7 +35,6 @@ from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED
-from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 
 def booting():
@@ -124,8 +123,7 @@ def request_reclaim(scenario):
 
 
 def mark_reclaim_handled(scenario):
-    last = {"nodeUid": "uid-node-m", "requestedAt": timestamp_after(0), "reclaimUid": "uid-m"}
-    return scenario.put("slot", "m", annotations={LastReclaim.annotation: json.dumps(last)})
+    return scenario.put("node", "node-m", annotations={names.ANNOTATION_RECLAIM_REQUESTED: "false"})
 
 
 def put_reclaim(scenario, **metadata):

@@ -8,9 +8,10 @@ import pytest
 from harness.builders import timestamp_at
 
 from homelab_api import names
+from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import PowerState
+from homelab_api.v2alpha1 import NodeReclaimStatus, PowerState
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import recorded_job_names
@@ -31,7 +32,6 @@ from homelab_autoscaler.phase import (
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.reclaim_request import LastReclaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 
@@ -261,8 +261,8 @@ def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
 CLAIM_UID = "uid-worker-01-7f4b9c00"
 
 
-def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None, reclaimed=False, **fields):
-    """Return a slot with a shutdown record, a completed shutdown, a return grace period or a handled reclaim."""
+def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None, **fields):
+    """Return a slot with a shutdown record, a completed shutdown or a return grace period."""
     annotations = {}
     if shutdown_record:
         annotations[ShutdownRecord.annotation] = json.dumps(shutdown_record)
@@ -271,8 +271,6 @@ def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None
         annotations[PendingShutdown.annotation] = json.dumps(completed)
     if grace_until:
         annotations[names.ANNOTATION_RETURN_UNTIL] = timestamp_at(grace_until)
-    if reclaimed:
-        annotations[LastReclaim.annotation] = json.dumps({"reclaimUid": "uid-r"})
     return make.slot(metadata={"annotations": annotations}, **fields)
 
 
@@ -417,8 +415,10 @@ def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown
 def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, deleted, handled):
     reclaim = make.reclaim()
     metadata = reclaim.metadata.model_copy(update={"deletion_timestamp": make.now if deleted else None})
-    slot = slot_with(make, reclaimed=handled, spec={"killIfCommands": ["game"]})
-    snapshot = make.snapshot(reclaim=reclaim.model_copy(update={"metadata": metadata}), slot=slot)
+    slot = slot_with(make, spec={"killIfCommands": ["game"]})
+    pods_gone = new_condition("PodsGone", handled, "Done")
+    status = NodeReclaimStatus(phase="Held" if handled else "Ejecting", conditions=[pods_gone])
+    snapshot = make.snapshot(reclaim=reclaim.model_copy(update={"metadata": metadata, "status": status}), slot=slot)
     assert snapshot.is_returning is (deleted and handled)
     assert not replace(snapshot, node=make.node(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})).is_returning
 

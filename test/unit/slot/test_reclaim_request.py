@@ -4,7 +4,6 @@ import pytest
 
 from homelab_api import names
 from homelab_autoscaler.slot.reclaim_request import (
-    LastReclaim,
     is_created_before_return_grace_end,
     pending_reclaim_request,
     read_reclaim_request,
@@ -41,19 +40,9 @@ def test_request_time_needs_a_time_zone_and_at_most_64_characters(make, text, va
     assert read_reclaim_request(node_with_request(make, **{"requested-at": text})).has_timestamp is valid
 
 
-@pytest.mark.parametrize(
-    ("commands", "handled", "is_pending"),
-    [
-        (["steam"], LastReclaim("uid-node", "2026-03-04T09:00:00Z", "r"), False),
-        (["steam"], LastReclaim("uid-node", "2026-03-04T08:00:00Z", "r"), True),
-        (["steam"], LastReclaim("uid-old-node", "2026-03-04T09:00:00Z", "r"), True),
-        ([], LastReclaim("uid-node", "2026-03-04T08:00:00Z", "r"), False),
-    ],
-)
-def test_request_is_pending_if_it_is_new_and_the_machine_has_an_owner(make, commands, handled, is_pending):
-    annotations = {LastReclaim.annotation: handled.serialize()}
-    slot = make.slot(spec={"killIfCommands": commands}, metadata={"annotations": annotations})
-    assert LastReclaim.read(slot) == handled
+@pytest.mark.parametrize(("commands", "is_pending"), [(["steam"], True), ([], False)])
+def test_request_is_pending_only_if_the_machine_has_an_owner(make, commands, is_pending):
+    slot = make.slot(spec={"killIfCommands": commands})
     assert (pending_reclaim_request(node_with_request(make), slot, []) is not None) is is_pending
 
 

@@ -17,14 +17,9 @@ from homelab_autoscaler.slot.record import record_types
 TIME = "2026-03-04T09:00:00Z"
 EXAMPLES = {
     "freeze": {"until": TIME, "since": TIME, "reason": "r"},
-    "last-reclaim": {"nodeUid": "n", "requestedAt": TIME, "reclaimUid": "r"},
-    "local-storage": {"reason": "PinnedVolume", "detail": "d"},
-    "machine-identity": {"systemUuid": "ab", "machineId": "cd"},
-    "maintenance-record": {"offSince": TIME, "wasOn": True, "failures": 1, "lastFailureReason": "StuckTransition"},
     "moved-pods": {"recordedAt": TIME, "ownerUids": ["o"], "stuck": True},
     "paused-timers": {"until": None, "remainingStartupTime": "5m0s", "nodeWait": {"since": TIME, "rebootUntil": TIME}},
     "pending-shutdown": {"claimUid": "c", "pendingSince": TIME, "completedAt": TIME, "carriedOver": True},
-    "power-devices": {"digests": ["d"]},
     "power-on-record": {"state": "ShutDown", "since": TIME, "previousBootId": "n/b", "immediateRestarts": 1},
     "power-test": {"until": TIME, "wasRunning": True, "startedBy": "ada"},
     "probe-record": {"request": "1", "startedAt": TIME, "outcome": "Passed", "powerState": "off", "watts": 0.0},

@@ -1694,20 +1694,11 @@ spec:
     - expression: '!(''infra.homecluster.dev/host-record'' in variables.after) || ''infra.homecluster.dev/host-record'' in variables.before && variables.before[''infra.homecluster.dev/host-record''] == variables.after[''infra.homecluster.dev/host-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/host-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim'' in variables.before && variables.before[''infra.homecluster.dev/last-reclaim''] == variables.after[''infra.homecluster.dev/last-reclaim'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/last-reclaim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/maintenance-record'' in variables.after) || ''infra.homecluster.dev/maintenance-record'' in variables.before && variables.before[''infra.homecluster.dev/maintenance-record''] == variables.after[''infra.homecluster.dev/maintenance-record'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/maintenance-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/moved-pods'' in variables.after) || ''infra.homecluster.dev/moved-pods'' in variables.before && variables.before[''infra.homecluster.dev/moved-pods''] == variables.after[''infra.homecluster.dev/moved-pods'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/moved-pods. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/pending-shutdown'' in variables.after) || ''infra.homecluster.dev/pending-shutdown'' in variables.before && variables.before[''infra.homecluster.dev/pending-shutdown''] == variables.after[''infra.homecluster.dev/pending-shutdown'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/pending-shutdown. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/power-devices'' in variables.after) || ''infra.homecluster.dev/power-devices'' in variables.before && variables.before[''infra.homecluster.dev/power-devices''] == variables.after[''infra.homecluster.dev/power-devices'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/power-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/power-on-record'' in variables.after) || ''infra.homecluster.dev/power-on-record'' in variables.before && variables.before[''infra.homecluster.dev/power-on-record''] == variables.after[''infra.homecluster.dev/power-on-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/power-on-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from abc import ABC, abstractmethod
 from bisect import bisect_right
 from collections import defaultdict
@@ -16,7 +15,6 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Reason
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.slot.power_test import PowerTest
-from homelab_autoscaler.slot.reclaim_request import LastReclaim
 from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
@@ -241,16 +239,13 @@ def reclaims(slot: str, state: ReplayState) -> list[JsonObject]:
 
 
 def has_pending_request(slot: str, state: ReplayState) -> bool:
-    """Return whether reclaims are enabled for the machine and its Node has an unprocessed request."""
+    """Return whether reclaims are enabled for the machine and its Node has a request."""
     body = state.objects.get(("slot", slot))
     node = state.objects.get(("node", body["spec"].get("kubernetesNodeName"))) if body else None
     if body is None or node is None or annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED) != "true":
         return False
     schedules = [entry for entry in state.all("schedule") if (entry["spec"].get("slotRef") or {}).get("name") == slot]
-    last = json.loads(annotations(body).get(LastReclaim.annotation, "{}"))
-    request_key = (node["metadata"]["uid"], annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED_AT, ""))
-    reclaimable = any(entry["spec"].get("killIfCommands") for entry in (body, *schedules))
-    return reclaimable and request_key != (last.get("nodeUid"), last.get("requestedAt"))
+    return any(entry["spec"].get("killIfCommands") for entry in (body, *schedules))
 
 
 def conditions(body: JsonObject) -> dict[str, str]:

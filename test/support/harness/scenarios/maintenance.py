@@ -10,9 +10,9 @@ from harness.scenarios.requests import wait_for_ready_claim
 from harness.scenarios.schedules import wait_until_active_and_ready
 from harness.schedule import ALWAYS_OPEN, ScheduleClient
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -25,7 +25,7 @@ def maintenance_wake(pool: VirtualPool, machine: str) -> None:
 
 
 def maintenance_boot_fails(pool: VirtualPool, machine: str) -> None:
-    """The machine does not come up, and the failure is counted once."""
+    """The machine does not come up, and the failure is reported."""
     _make_overdue(pool, machine)
     _wait_for_end_of_wake(pool, machine)
 
@@ -71,19 +71,11 @@ def autoscaler_shares_maintenance_claim(pool: VirtualPool, machine: str) -> None
 
 def _make_overdue(pool: VirtualPool, machine: str) -> None:
     pool.client.patch(Group, "pool", pool.namespace, MergePatch({"spec": {"maintenance": {"duration": "2m"}}}))
-    # The operator removes the record until it has seen that the pool has maintenance.
-    pool.until("the slot has a record", lambda: MaintenanceRecord.read(pool.slot(machine)) is not None)
-    record = MaintenanceRecord(off_since=pool.now().replace(microsecond=0) - timedelta(days=15))
-    annotations = {MaintenanceRecord.annotation: record.serialize()}
-    pool.client.patch(Node, machine, pool.namespace, MergePatch({"metadata": {"annotations": annotations}}))
+    pool.client.patch_status(pool.slot(machine), {"lastShutdownTime": format_time(pool.now() - timedelta(days=15))})
 
 
 def _wait_for_end_of_wake(pool: VirtualPool, machine: str) -> None:
-    def has_ended() -> bool:
-        record = MaintenanceRecord.read(pool.slot(machine))
-        return record is not None and record.last_wake_at is not None and not record.wake_in_progress
-
-    pool.until("the wake has ended", has_ended)
+    pool.until("the wake has ended", lambda: pool.slot(machine).status.last_claim is not None)
 
 
 MAINTENANCE_SCENARIOS: Final = (

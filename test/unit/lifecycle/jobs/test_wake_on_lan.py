@@ -6,7 +6,6 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, lan_of_node
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
-from homelab_autoscaler.lifecycle.startup.readiness import _identity_changes
 from homelab_autoscaler.power.request import PowerAction, PowerRequest
 
 MAC = "52:54:00:12:34:56"
@@ -68,17 +67,7 @@ def test_pool_node_is_never_used_to_send_wake_packets():
 
 
 def test_wake_request_includes_last_known_node_address(make_wol_slot):
-    addresses = [{"type": "Hostname", "address": "n"}, {"type": "InternalIP", "address": "10.0.0.31"}]
-    node = CoreNode.from_json({"metadata": {"name": "n"}, "status": {"addresses": addresses}})
-    recorded = _identity_changes(make_wol_slot(), node)
-    assert recorded == {names.ANNOTATION_LAST_ADDRESS: "10.0.0.31"}
-    assert _identity_changes(make_wol_slot(recorded), node) == {}
+    recorded = {names.ANNOTATION_LAST_ADDRESS: "10.0.0.31"}
     request = build_power_command(make_wol_slot(recorded), PowerAction.ON, "manager:1").request
     assert request.steps[0].settings == {"mac": MAC, "lastAddress": "10.0.0.31"}
     assert PowerRequest.from_json(request.to_json()) == request
-
-
-def test_address_is_not_recorded_without_wake_on_lan(make):
-    addresses = [{"type": "InternalIP", "address": "10.0.0.31"}]
-    node = CoreNode.from_json({"metadata": {"name": "n"}, "status": {"addresses": addresses}})
-    assert _identity_changes(make.slot(), node) == {}

@@ -1,6 +1,6 @@
 """Identifying the machine behind a Node by the system UUID and machine ID that its kubelet reports."""
 
-import json
+from dataclasses import asdict
 
 import pytest
 
@@ -9,9 +9,11 @@ from homelab_autoscaler.lifecycle.node.identity import (
     IdentityChangeTracker,
     IdentityCheck,
     IdentityChecker,
+    recorded_identity,
     reported_identity,
 )
 from homelab_autoscaler.slot.machine_identity import MachineIdentity
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 UUID, OTHER_UUID = "4C4C4544-0042-3510-8052-B4C04F5A3132", "11223344-5566-7788-99aa-bbccddeeff00"
 BYTE_SWAPPED_UUID = "44454C4C-4200-1035-8052-B4C04F5A3132"
@@ -29,7 +31,7 @@ def slot(make_slot):
     def make(name, uuid=None, machine=None):
         annotations = {}
         if uuid is not None:
-            annotations[MachineIdentity.annotation] = reported_identity(node("any", uuid, machine)).serialize()
+            annotations = RememberedNode(**asdict(reported_identity(node("any", uuid, machine)))).to_annotation()
         return make_slot(name, kubernetesNodeName=f"node-{name}", annotations=annotations)
 
     return make
@@ -81,15 +83,7 @@ def test_placeholder_values_give_empty_identity(placeholder):
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "7", "null", '{"systemUuid": 7}', '{"systemUuid": ["a"]}', "\x00"])
 def test_invalid_annotation_gives_empty_identity(make_slot, text):
-    assert MachineIdentity.read(make_slot("a", annotations={MachineIdentity.annotation: text})) == MachineIdentity()
-
-
-def test_identity_round_trips_through_annotation(make_slot):
-    reported = reported_identity(node("a"))
-    assert json.loads(reported.serialize()).keys() == {"systemUuid", "machineId"}
-    assert (
-        MachineIdentity.read(make_slot("a", annotations={MachineIdentity.annotation: reported.serialize()})) == reported
-    )
+    assert recorded_identity(make_slot("a", annotations={RememberedNode.annotation: text})) == MachineIdentity()
 
 
 @pytest.mark.parametrize("other_node_ready", ["absent", "Unknown", None])
@@ -288,9 +282,3 @@ def test_uuid_is_stored_in_one_byte_order_and_machine_id_is_not_reordered():
         "44454c4c420010358052b4c04f5a3132", "4c4c4544004235108052b4c04f5a3132"
     )
     assert reported_identity(node("a", "01", "ab" * 100)) == MachineIdentity("01", "ab" * 64)
-
-
-def test_manually_written_record_is_normalized(make_slot):
-    text = json.dumps({"systemUuid": UUID, "machineId": MACHINE_ID.upper()})
-    found = MachineIdentity.read(make_slot("a", annotations={MachineIdentity.annotation: text}))
-    assert found == MachineIdentity("44454c4c420010358052b4c04f5a3132", MACHINE_ID)
