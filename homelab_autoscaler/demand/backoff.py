@@ -68,14 +68,17 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
     """Return the slot's record, updated with the current state of its claims and pods."""
     record, claims = WakeBackoff.read(slot), view.claims_of(slot)
     if record.outcomes:
-        claim = next((claim for claim in claims if claim.uid == record.claim_uid), None)
+        booted = (
+            claim for claim in claims if claim.status.ready_at and record.outcomes.keys() == {*templates_of(claim)}
+        )
+        claim = max(booted, key=lambda claim: (claim.wants_machine, claim.status.ready_at), default=None)
         if claim is not None:
             record = _observe(record, claim, view, settings, now)
         if claim is None or not claim.wants_machine:
             record = _close(_adjust_outcomes(record, claim, view.group_of(slot), settings, now), settings, now)
     for claim in claims:
         if claim.wants_machine and claim.status.ready_at and not record.outcomes and templates_of(claim):
-            opened = WakeBackoff(claim.uid, dict.fromkeys(templates_of(claim), WakeOutcome.DELETED), record.backoffs)
+            opened = replace(record, outcomes=dict.fromkeys(templates_of(claim), WakeOutcome.DELETED))
             record = _observe(opened, claim, view, settings, now)
     return record
 
@@ -187,7 +190,7 @@ def _close(record: WakeBackoff, settings: Settings, now: datetime) -> WakeBackof
         backoffs.pop(key, None)
     # A namespace's entry also limits its templates, so the entries of templates are dropped first.
     by_importance = sorted(backoffs.items(), key=lambda item: (item[0].endswith(_ALL_TEMPLATES), item[1].until))
-    return WakeBackoff(backoffs=dict(by_importance[-_MAX_BACKOFFS:]))
+    return replace(record, outcomes={}, backoffs=dict(by_importance[-_MAX_BACKOFFS:]))
 
 
 def _namespace_key(key: str) -> str:

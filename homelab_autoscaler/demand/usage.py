@@ -24,10 +24,10 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
-from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.moves import UnplacedPod
     from homelab_autoscaler.demand.pod_fit.selectors import Term
     from homelab_autoscaler.demand.trigger import Trigger
+    from homelab_autoscaler.slot.moved_pods import MovedPods
 
 _MIN_STAY: Final = timedelta(hours=1)
 """Pods are not moved to a machine whose claim expires sooner than this."""
@@ -247,7 +248,7 @@ class Usage:
 
     @cached_property
     def _releases(self) -> dict[str, MovedPods]:
-        return {key_of(slot): record for slot in self.view.all(Node) if (record := MovedPods.read(slot))}
+        return {key_of(slot): record for slot in self.view.all(Node) if (record := WakeBackoff.read(slot).moved)}
 
     def _find_unplaced(self, pods: Sequence[PodSummary], own_node: str) -> Iterable[BlockingPod]:
         """Return the pods for which the other nodes have no certain place."""

@@ -119,11 +119,12 @@ def find_device_conflicts(slot: Node, slots_by_device: SlotsByDevice) -> list[De
     The conflicts in which the other slot keeps the device come first.
     Slots with the same node name describe one machine, which is a different error.
     """
-    conflicts = []
-    for path, device in devices_of_slot(slot):
-        for other in _other_users(slot, device, slots_by_device):
-            if slot.spec.probe or other.spec.kubernetes_node_name != slot.spec.kubernetes_node_name:
-                conflicts.append(DeviceConflict(slot, path, device, other, _rank(slot) < _rank(other)))
+    conflicts = (
+        DeviceConflict(slot, path, device, other, _rank(slot) < _rank(other))
+        for path, device in devices_of_slot(slot)
+        for other in _other_users(slot, device, slots_by_device)
+        if slot.spec.probe or other.spec.kubernetes_node_name != slot.spec.kubernetes_node_name
+    )
     return sorted(conflicts, key=lambda conflict: (conflict.keeps_device, creation_order(conflict.other)))
 
 

@@ -1,8 +1,8 @@
-"""The slot annotation that records which workloads an idle release expected to move to other nodes.
+"""The workloads that an idle release expected to move to other nodes. `WakeBackoff` stores them.
 
 If such a workload gets a new pod on the same machine, or on one that was requested afterwards, the expectation was
 wrong. That pod then keeps its machine on, so that the release and the wake do not repeat after every idle timeout.
-If a release is given up, the annotation records the workloads that did not leave instead.
+If a release is given up, the workloads that did not leave are stored instead.
 """
 
 from __future__ import annotations
@@ -11,8 +11,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api import names
-from homelab_autoscaler.slot.record import Flag, Record, Text, Time
+from homelab_autoscaler.slot.record import Flag, Text, Time  # noqa: TC001 - pydantic reads the field types
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -30,11 +29,8 @@ _KEEP_ON_DURATION: Final = timedelta(hours=24)
 
 
 @dataclass(frozen=True)
-class MovedPods(Record):
+class MovedPods:
     """The workloads that wake on demand last tried to move off the machine, in order to power it off."""
-
-    annotation = f"{names.GROUP}/moved-pods"
-    operator_only = True
 
     recorded_at: Time
     """When the operator released the machine, or gave that up."""

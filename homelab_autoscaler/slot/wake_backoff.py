@@ -1,4 +1,4 @@
-"""The record of the boots that pods have wasted. `demand/backoff.py` has the rules that change it."""
+"""The record of the boots and drains that pods have wasted. `demand/backoff.py` has the rules for the boots."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from pydantic import Field
 
 from homelab_api import names
-from homelab_autoscaler.slot.record import Count, RecordWithDefaults, Text, Time
+from homelab_autoscaler.slot.moved_pods import MovedPods
+from homelab_autoscaler.slot.record import Count, RecordWithDefaults, Time
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -62,17 +63,17 @@ class TemplateBackoff:
 
 @dataclass(frozen=True)
 class WakeBackoff(RecordWithDefaults):
-    """The pods that woke the machine and then failed or did not run. Remove it to end their backoff."""
+    """The pods for which wake on demand does not repeat a boot or a drain for a while. Remove it to try again now."""
 
     annotation = f"{names.GROUP}/wake-backoff"
     operator_only = True
 
-    claim_uid: Text = ""
-    """The claim that `outcomes` belongs to."""
     outcomes: dict[_TemplateKey, WakeOutcome] = field(default_factory=dict)
-    """What has become of the pods so far, by `<namespace>/<digest of the pod template>`."""
+    """What has become of the pods of the current claim, by `<namespace>/<digest of the pod template>`."""
     backoffs: dict[_TemplateKey, TemplateBackoff] = field(default_factory=dict)
     """The delays, by the same key, or by `<namespace>/*` for a whole namespace."""
+    moved: MovedPods | None = None
+    """The workloads that the last idle release tried to move off the machine."""
 
     def active(self, now: datetime) -> dict[str, TemplateBackoff]:
         """Return the backoffs that delay a boot now."""

@@ -10,7 +10,6 @@ from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
-from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
@@ -84,9 +83,6 @@ def test_woken_machine_is_released_when_the_tenants_pdb_lets_its_pod_move(cluste
 
     assert cluster.commands(slot) == ["on", "off"]
     assert [pod.spec.node_name for pod in cluster.client.list(Pod, tenant.name).items] == ["node-idle-spare"]
-    assert MovedPods.read(pool.slot(slot)).owner_uids
-    forged = {"metadata": {"annotations": {MovedPods.annotation: "{}"}}}
-    with pytest.raises(ApiError, match="only the operator"):
-        pool.client.patch(Node, slot, pool.namespace, MergePatch(forged))
+    assert WakeBackoff.read(pool.slot(slot)).moved.owner_uids
     tenant.client.delete(Deployment, "web", tenant.name)
     pool.client.patch(Group, "idle", pool.namespace, MergePatch({"spec": {"wakeOnDemand": None}}))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -37,6 +38,7 @@ from homelab_autoscaler.runtime import (
     patch_metadata,
 )
 from homelab_autoscaler.slot.moved_pods import MovedPods
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -134,12 +136,13 @@ class IdleReconciler:
                 deps.claim_status.set_idle(claim, None)
             return
         deps.claim_status.set_idle(claim, stuck.condition, stuck.since)
-        record = MovedPods.read(slot)
+        record = WakeBackoff.read(slot).moved
         if now >= stuck.give_up_at and not (record and record.stuck and record.recorded_at >= stuck.give_up_at):
             self._store(slot, MovedPods.of(stuck.pods, now, stuck=True))
             log.info("gave up idle release", slot=slot.name, pod=stuck.pods[0].key)
 
-    def _store(self, slot: Node, record: MovedPods) -> None:
+    def _store(self, slot: Node, moved: MovedPods) -> None:
+        record = replace(WakeBackoff.read(slot), moved=moved)
         patch_metadata(self._deps.client, slot, {"annotations": record.to_annotation()})
 
     def _group_of(self, claim: NodeClaim) -> Group | None:

@@ -172,7 +172,7 @@ class WakeReconciler:
             record, stored = records.get(key_of(slot)), WakeBackoff.read(slot)
             if record is None or record == stored:
                 continue
-            changes = WakeBackoff.changes(slot, record if record.outcomes or record.backoffs else None)
+            changes = WakeBackoff.changes(slot, None if record == WakeBackoff() else record)
             patch_metadata(deps.client, slot, {"annotations": changes})
             for key, backoff in record.active(deps.clock.now()).items():
                 if backoff != stored.backoffs.get(key):

@@ -7,8 +7,8 @@ are removed. The *request controller* in `request.py` creates the NodeReclaim fo
 A NodeReclaim can also exist without a request. A user can create one directly, and the operator creates a
 *power-button reclaim* for a machine that its owner powered on and that no claim requests.
 
-`status.phase` is EJECTING, then HELD while the machine stays reclaimed, then RETURNING. A new request ejects again. This
-controller sends no power commands. The only Job that it runs is the *leave Job*, from the slot's `reclaimPodSpec`.
+`status.phase` is EJECTING, then HELD while the machine stays reclaimed, then RETURNING. A new request ejects again.
+This controller sends no power commands. Its only Job is the *leave Job*, from the slot's `reclaimPodSpec`.
 
 See docs/design/reclaim.md.
 """

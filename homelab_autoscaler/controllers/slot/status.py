@@ -82,7 +82,7 @@ def report_last_job_failure(_deps: ControllerDependencies, snapshot: SlotSnapsho
 
 
 def report_node_retention(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Report whether the node is kept while the machine is off. A drain waits until a new storage driver is reported."""
+    """Report whether the node is kept while the machine is off. A new storage driver is reported before a drain."""
     if snapshot.slot.spec.probe:
         return CONTINUE
     condition = deps.node_deleter.retention.assess(snapshot)

@@ -174,7 +174,7 @@ def _is_driver(finding: LocalStorage | None) -> bool:
 
 
 def _reported_finding(conditions: Sequence[Condition]) -> LocalStorage | None:
-    """Return the finding in the `NodeKept` condition. One that `Delete` overrides may be a driver, and counts as one."""
+    """Return the finding in the `NodeKept` condition. To be safe, one that `Delete` overrides counts as a driver."""
     condition = find_condition(conditions, SlotCondition.NODE_KEPT)
     if condition is None or condition.reason not in {*StorageReason, DELETED_DESPITE_STORAGE}:
         return None

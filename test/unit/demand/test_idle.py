@@ -24,6 +24,7 @@ from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 SAFE = names.ANNOTATION_SAFE_TO_EVICT
@@ -158,7 +159,7 @@ def woken_for(waiting, **fields):
 
 def moved(minutes, name="m", *, stuck=False):
     record = MovedPods.of([pod()], NOW - timedelta(minutes=minutes), stuck=stuck)
-    return slot(name, annotations={MovedPods.annotation: record.serialize()})
+    return slot(name, annotations=WakeBackoff(moved=record).to_annotation())
 
 
 def requested(minutes):
@@ -213,7 +214,10 @@ RELEASED = {
     "five frequent boots": [booted(5, every=15), claim("m", idle_minutes=10)],
     "half-hourly boots": [booted(20, every=30), claim("m", idle_minutes=10)],
     "frequent boots, and idle for long": [booted(6, every=15), claim("m", idle_minutes=30)],
-    "invalid record of moved pods": [pod(), slot("m", annotations={MovedPods.annotation: '{"ownerUids":[{}]}'})],
+    "invalid record of moved pods": [
+        pod(),
+        slot("m", annotations={WakeBackoff.annotation: '{"moved":{"ownerUids":[{}]}}'}),
+    ],
     "pending pod that the scheduler does not place": [pending()],
     "pending pod that does not fit": [pending(cpu="5"), claim("m", ready_minutes=0.5)],
     "cordoned for a day": [node("m", unschedulable=True), claim("m", idle_minutes=1441)],

@@ -17,7 +17,6 @@ from homelab_autoscaler.slot.record import record_types
 TIME = "2026-03-04T09:00:00Z"
 EXAMPLES = {
     "freeze": {"until": TIME, "since": TIME, "reason": "r"},
-    "moved-pods": {"recordedAt": TIME, "ownerUids": ["o"], "stuck": True},
     "paused-timers": {"until": None, "remainingStartupTime": "5m0s", "nodeWait": {"since": TIME, "rebootUntil": TIME}},
     "pending-shutdown": {"claimUid": "c", "pendingSince": TIME, "completedAt": TIME, "carriedOver": True},
     "power-on-record": {"state": "ShutDown", "since": TIME, "previousBootId": "n/b", "immediateRestarts": 1},
@@ -26,7 +25,11 @@ EXAMPLES = {
     "remembered-node": {"name": "n", "labels": {"a": "b"}, "taints": [{"key": "a", "effect": "NoSchedule"}]},
     "shared-devices": {"devices": [{"digest": "d", "otherSlotUid": "s"}]},
     "shutdown-record": {"recentShutdownTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
-    "wake-backoff": {"outcomes": {"apps/1f": "Unused"}, "backoffs": {"apps/*": {"failures": 1, "until": TIME}}},
+    "wake-backoff": {
+        "outcomes": {"apps/1f": "Unused"},
+        "backoffs": {"apps/*": {"failures": 1, "until": TIME}},
+        "moved": {"recordedAt": TIME, "ownerUids": ["o"], "stuck": True},
+    },
 }
 RECORDS = {key.partition("/")[2]: record_type for key, record_type in record_types().items()}
 every_record = pytest.mark.parametrize("record_type", RECORDS.values(), ids=RECORDS)

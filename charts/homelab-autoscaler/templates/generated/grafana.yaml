@@ -683,7 +683,7 @@ data:
           "id": 15,
           "type": "bargauge",
           "title": "Top 10 by time powered off",
-          "description": "`homelab_autoscaler_slot_off_since_timestamp_seconds`: Since when a machine in a pool with maintenance wake has been off.",
+          "description": "`homelab_autoscaler_slot_off_since_timestamp_seconds`: Since when a machine has been off.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
