@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import Windows
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import DisplayStatus, Group, Maintenance
+from homelab_api.v2alpha1 import Group, Maintenance
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
 
 _RETRY_DELAY: Final = timedelta(hours=24)
 _MIN_RETRY_DELAY: Final = timedelta(hours=1)
-_STATUSES_BEFORE_OFF: Final = frozenset({DisplayStatus.KEPT_ON, DisplayStatus.DRAINING, DisplayStatus.POWERING_OFF})
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,9 +130,8 @@ def next_wake(snapshot: SlotSnapshot, settings: Settings) -> NextWake | None:
     if not snapshot.node_name:
         return None
     spec, now = group.spec.maintenance, snapshot.now
-    # The status can lag behind a shutdown. A time in the future comes from a wrong clock.
-    was_on = snapshot.slot.status.display_status in _STATUSES_BEFORE_OFF
-    off_since = now if was_on else min(last_running_at(snapshot.slot) or now, now)
+    # A time in the future comes from a wrong clock.
+    off_since = min(last_running_at(snapshot.slot, snapshot.shutdown_ended_at()) or now, now)
     due_at = max(filter(None, (off_since + spec.after_off, _retry_at(snapshot, spec))))
     if errors := validate_maintenance(spec):
         return NextWake(off_since, due_at, None, str(errors[0]))

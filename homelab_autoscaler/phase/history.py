@@ -166,17 +166,19 @@ def next_history_expiry(status: SlotStatus, limits: HistoryLimits) -> datetime |
     return min(times) + timedelta(seconds=limits.history_window) if times else None
 
 
-def last_running_at(slot: Node) -> datetime | None:
+def last_running_at(slot: Node, shutdown_ended_at: datetime | None = None) -> datetime | None:
     """Estimate when the machine was last on. For a machine that never was, return the creation of its slot.
 
     The shutdown after a failed boot does not count. The history then has only the last successful startup.
+    `shutdown_ended_at` is the end of the latest shutdown Job, which the status may not show yet.
     """
     status, last = slot.status, slot.status.last_claim
-    times = [status.last_shutdown_time]
+    shutdown_at = max(filter(None, (status.last_shutdown_time, shutdown_ended_at)), default=None)
+    times = [shutdown_at]
     if last is not None and last.finished_at is not None:
         if last.reached_ready:
             times.append(last.finished_at)
-        elif status.last_shutdown_time and status.last_shutdown_time < last.finished_at + _FAILED_BOOT_SHUTDOWN_TIME:
+        elif shutdown_at and shutdown_at < last.finished_at + _FAILED_BOOT_SHUTDOWN_TIME:
             times = [status.last_startup_time]
     return max(filter(None, times), default=slot.metadata.creation_timestamp)
 

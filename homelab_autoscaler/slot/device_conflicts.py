@@ -1,14 +1,15 @@
 """Finds slots that use the same power device, and decides which of them keeps it.
 
-A slot that the operator has already found valid keeps its device, so editing an old slot cannot take a device from a
-newer one. Otherwise the older slot keeps it. See docs/design/power-drivers.md#one-slot-per-device.
+The operator records a slot's devices in an annotation, except those that it has lost. A slot that has recorded a device
+keeps it, so editing an old slot cannot take a device from a newer one. Otherwise the older slot keeps it. See
+docs/design/power-drivers.md#one-slot-per-device.
 """
 
 from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -16,11 +17,10 @@ from pydantic import OnErrorOmit
 
 from homelab_api import names
 from homelab_api.driver_catalog import DRIVERS
-from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.slot.record import RecordWithDefaults, Text
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from homelab_api.device_identity import Device
     from homelab_api.v2alpha1 import Node
@@ -32,26 +32,18 @@ SlotsByDevice: TypeAlias = "Callable[[str], Iterable[Node]]"
 _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 
-@dataclass(frozen=True, order=True)
-class SharedDevice:
-    """An entry of `SharedDevices`."""
-
-    digest: Text
-    """A hash of the device's address and the slot's UID."""
-    other_slot_uid: Text
-    """The other slot."""
-
-
 @dataclass(frozen=True)
-class SharedDevices(RecordWithDefaults):
-    """Power devices that another slot used while its machine may have been on. Remove it to confirm the devices."""
+class PowerDevices(RecordWithDefaults):
+    """The slot's power devices, each as a hash of its address and the slot's UID. Remove it to confirm the devices."""
 
-    annotation = f"{names.GROUP}/shared-devices"
+    annotation = f"{names.GROUP}/power-devices"
     operator_only = True
     repaired = True
 
-    devices: tuple[OnErrorOmit[SharedDevice], ...] = ()
-    """One entry for each device and other slot. An invalid entry does not affect the others."""
+    kept: tuple[Text, ...] = ()
+    """The devices that the slot keeps if another slot refers to them too."""
+    shared: dict[str, OnErrorOmit[tuple[Text, ...]]] = field(default_factory=dict)
+    """For each device, the UIDs of the other slots that used it while their machines may have been on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +101,7 @@ class FormerConflict:
         """What the user should do."""
         return (
             "Correct this slot. If the device belongs to its machine, run `kubectl annotate "
-            f"nodes.{names.GROUP} {self.slot.name} -n {self.slot.namespace} {SharedDevices.annotation}-`"
+            f"nodes.{names.GROUP} {self.slot.name} -n {self.slot.namespace} {PowerDevices.annotation}-`"
         )
 
 
@@ -119,12 +111,12 @@ def find_device_conflicts(slot: Node, slots_by_device: SlotsByDevice) -> list[De
     The conflicts in which the other slot keeps the device come first.
     Slots with the same node name describe one machine, which is a different error.
     """
-    conflicts = (
-        DeviceConflict(slot, path, device, other, _rank(slot) < _rank(other))
-        for path, device in devices_of_slot(slot)
-        for other in _other_users(slot, device, slots_by_device)
-        if slot.spec.probe or other.spec.kubernetes_node_name != slot.spec.kubernetes_node_name
-    )
+    conflicts = []
+    for path, device in devices_of_slot(slot):
+        for other in _other_users(slot, device, slots_by_device):
+            if slot.spec.probe or other.spec.kubernetes_node_name != slot.spec.kubernetes_node_name:
+                other_rank = min(_rank(other, own) for _, own in devices_of_slot(other) if _overlap(device, own))
+                conflicts.append(DeviceConflict(slot, path, device, other, _rank(slot, device) < other_rank))
     return sorted(conflicts, key=lambda conflict: (conflict.keeps_device, creation_order(conflict.other)))
 
 
@@ -134,27 +126,32 @@ def find_lost_device(slot: Node, slots_by_device: SlotsByDevice) -> DeviceConfli
 
 
 def find_former_conflict(slot: Node) -> FormerConflict | None:
-    """Return a device of the slot that is in its `SharedDevices`, or None."""
-    digests = {entry.digest for entry in SharedDevices.read(slot).devices}
+    """Return a device of the slot that is in `PowerDevices.shared`, or None."""
+    digests = PowerDevices.read(slot).shared
     shared = (FormerConflict(slot, *entry) for entry in devices_of_slot(slot) if _digest(slot, entry[1]) in digests)
     return next(shared, None)
 
 
-def shared_device_record(
-    slot: Node, conflicts: Iterable[DeviceConflict], exists: Callable[[str], bool]
-) -> SharedDevices | None:
-    """Return the record to store, or None if the slot shares no device.
+def device_record(
+    slot: Node, conflicts: Sequence[DeviceConflict], may_be_on: Callable[[Node], bool], exists: Callable[[str], bool]
+) -> PowerDevices | None:
+    """Return the record to store, or None if the slot has no device.
 
     Args:
         slot: The slot.
-        conflicts: The slot's conflicts in which the other slot's machine may be on.
-        exists: Whether a slot has this UID. The entry of a deleted slot is kept while `slot` uses the device.
+        conflicts: All conflicts of the slot.
+        may_be_on: Whether another slot's machine may be on.
+        exists: Whether a slot has this UID. A deleted slot stays in `shared` while `slot` uses the device.
     """
-    entries = {SharedDevice(_digest(slot, conflict.device), conflict.other.uid) for conflict in conflicts}
-    digests = {_digest(slot, device) for _, device in devices_of_slot(slot)}
-    stored = SharedDevices.read(slot).devices
-    entries |= {entry for entry in stored if entry.digest in digests and not exists(entry.other_slot_uid)}
-    return SharedDevices(tuple(sorted(entries))) if entries else None
+    kept, shared = set(), {}
+    for _, device in devices_of_slot(slot):
+        digest, rivals = _digest(slot, device), [conflict for conflict in conflicts if conflict.device == device]
+        if all(conflict.keeps_device for conflict in rivals):
+            kept.add(digest)
+        deleted = {uid for uid in PowerDevices.read(slot).shared.get(digest, ()) if not exists(uid)}
+        if uids := deleted | {conflict.other.uid for conflict in rivals if may_be_on(conflict.other)}:
+            shared[digest] = tuple(sorted(uids))
+    return PowerDevices(tuple(sorted(kept)), shared) if kept or shared else None
 
 
 def devices_of_slot(slot: Node) -> Iterator[tuple[str, Device]]:
@@ -190,14 +187,19 @@ def _other_users(slot: Node, device: Device, slots_by_device: SlotsByDevice) -> 
     return users.values()
 
 
+def _overlap(first: Device, second: Device) -> bool:
+    same_address = (first.kind, first.address) == (second.kind, second.address)
+    return same_address and (first.part == second.part or "" in {first.part, second.part})
+
+
 def _key(slot: Node, device: Device, part: str | None) -> str:
     return repr((slot.namespace if device.is_namespaced else "", device.kind, device.address, part))
 
 
-def _rank(slot: Node) -> tuple[bool, bool, tuple[datetime, str]]:
+def _rank(slot: Node, device: Device) -> tuple[bool, tuple[datetime, str]]:
     """Return a sort key. The slot with the lowest key keeps the device."""
-    is_invalid = any(entry.type == SlotCondition.INVALID_SLOT for entry in slot.status.conditions)
-    return is_invalid, slot.status.observed_generation != slot.metadata.generation, creation_order(slot)
+    is_new_to_slot = _digest(slot, device) not in PowerDevices.read(slot).kept
+    return is_new_to_slot, creation_order(slot)
 
 
 def _digest(slot: Node, device: Device) -> str:

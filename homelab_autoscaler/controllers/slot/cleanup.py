@@ -25,9 +25,9 @@ from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.device_conflicts import (
-    SharedDevices,
+    PowerDevices,
+    device_record,
     find_device_conflicts,
-    shared_device_record,
 )
 from homelab_autoscaler.slot.lock import LockKind, read_lock
 
@@ -134,22 +134,21 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
 
 
 def record_machine(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Store the power devices that the slot shares, and its machine's address. Return True if the slot was patched."""
-    changes = shared_device_changes(deps, snapshot.slot) | _address_changes(snapshot)
+    """Store the slot's power devices and its machine's address. Return True if the slot was patched."""
+    changes = device_changes(deps, snapshot.slot) | _address_changes(snapshot)
     return patch_slot_records(deps.client, deps.recorder, snapshot.slot, changes)
 
 
-def shared_device_changes(deps: Dependencies, slot: Node) -> dict[str, str | None]:
-    """Return the change to `shared-devices`. With that record, deleting the other slot does not allow a shutdown."""
-    conflicts = []
-    for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
-        other = deps.snapshots.read(conflict.other.namespace, conflict.other.name, include_deleted=True)
-        if other is None or other.is_reclaimed or other.may_be_running:
-            conflicts.append(conflict)
-    record = shared_device_record(
-        slot, conflicts, lambda uid: any(other.uid == uid for other in deps.cached.slots.list())
-    )
-    return SharedDevices.changes(slot, record)
+def device_changes(deps: Dependencies, slot: Node) -> dict[str, str | None]:
+    """Return the change that brings the slot's `power-devices` up to date, or {}."""
+
+    def may_be_on(other: Node) -> bool:
+        snapshot = deps.snapshots.read(other.namespace, other.name, include_deleted=True)
+        return snapshot is None or snapshot.is_reclaimed or snapshot.may_be_running
+
+    conflicts = find_device_conflicts(slot, deps.cached.slots_for_device)
+    record = device_record(slot, conflicts, may_be_on, lambda uid: any(o.uid == uid for o in deps.cached.slots.list()))
+    return PowerDevices.changes(slot, record)
 
 
 def _address_changes(snapshot: SlotSnapshot) -> dict[str, str]:

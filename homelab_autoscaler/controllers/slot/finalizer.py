@@ -71,7 +71,7 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     if names.FINALIZER_SLOT in slot.metadata.finalizers:
         for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
             # The other slot may not be reconciled before this one is gone.
-            changes = cleanup.shared_device_changes(deps, conflict.other)
+            changes = cleanup.device_changes(deps, conflict.other)
             patch_slot_records(deps.client, deps.recorder, conflict.other, changes)
         _clean_up_node(deps, snapshot)
     for job in jobs:

@@ -37,14 +37,7 @@ def enable(cluster, **fields):
 def add_overdue(cluster, name="m", *, days=15, **machine):
     """Add a machine that has been off for `days`."""
     cluster.add_machine(name, **{**FAST, **machine})
-    set_off_for(cluster, days, name)
-
-
-def set_off_for(cluster, days, name="m"):
-    since = format_time(START - timedelta(days=days))
-    has_claim = cluster.slot(name).status.last_claim is not None
-    status = {"lastShutdownTime": since, **({"lastClaim": {"finishedAt": since}} if has_claim else {})}
-    cluster.client.patch_status(cluster.slot(name), status)
+    cluster.client.patch_status(cluster.slot(name), {"lastShutdownTime": format_time(START - timedelta(days=days))})
 
 
 def boot_failure(cluster):
@@ -100,13 +93,15 @@ def test_stale_cache_does_not_wake_a_second_machine(cluster):
 @pytest.mark.matrix
 def test_any_time_in_the_cluster_postpones_the_wake(cluster, cause):
     enable(cluster)
-    add_overdue(cluster, days=13)
+    add_overdue(cluster, days=14 - 30 / 86400)
     if cause == "claim":
         cluster.delete_claim(cluster.claim_and_wait_until_ready())
     else:
         cluster.press_power_button()
     cluster.until("it is recorded as off", lambda: last_running_at(cluster.slot()) > START, within=400, step=5)
     cluster.until("it is off", lambda: cluster.power() == "off", within=400, step=5)
+    cluster.run(60)
+    assert requesting(cluster) == []
 
 
 @pytest.mark.exhaustive
@@ -217,7 +212,7 @@ def test_cordon_extends_the_wake_only_for_a_limited_time(cluster, monkeypatch, n
     if node_objects == "Keep":
         assert "kubectl uncordon node-m" in cluster.condition(cluster.slot(), "MaintenanceBlocked").message
         cordon(cluster, on=False)
-    set_off_for(cluster, 15)
+    enable(cluster, afterOff="1s")
     cluster.until("a second wake", lambda: requesting(cluster) == [("m", Call.MAINTENANCE, "ready")], within=60)
     assert cluster.condition(cluster.slot(), "MaintenanceBlocked") is None
 

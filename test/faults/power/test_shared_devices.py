@@ -7,7 +7,7 @@ from virtual.queries import job_commands
 
 from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.device_conflicts import SharedDevices
+from homelab_autoscaler.slot.device_conflicts import PowerDevices
 
 pytestmark = pytest.mark.faults
 
@@ -37,18 +37,15 @@ def invalid(cluster, name):
     return cluster.condition(cluster.slot(name), "InvalidSlot")
 
 
-def contest_between_running_machines(cluster, *, validated):
-    """Boot `old` and `new`, then give `old` the device of `new` while the operator is down. Return their claims.
-
-    Without `validated`, the operator has not yet seen the spec of `new` either.
-    """
+def contest_between_running_machines(cluster, *, recorded):
+    """Boot `old` and `new`, then give `old` the device of `new` while the operator is down. Return their claims."""
     add(cluster, "old")
     add(cluster, "new")
     claims = {name: boot(cluster, name) for name in ("old", "new")}
     cluster.kill_operator()
     point_at(cluster, "old", "new")
-    if not validated:
-        cluster.client.patch_status(cluster.slot("new"), {"observedGeneration": None})
+    if not recorded:
+        cluster.annotate(cluster.slot("new"), {PowerDevices.annotation: None})
     cluster.start()
     cluster.run(2)
     return claims
@@ -88,16 +85,16 @@ def test_slot_recovers_when_the_other_slot_is_changed(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("validated", [False, True])
-def test_edited_older_slot_does_not_power_off_the_other_machine(cluster, validated):
-    claims = contest_between_running_machines(cluster, validated=validated)
-    assert [name for name in ("old", "new") if invalid(cluster, name)] == ["old" if validated else "new"]
+@pytest.mark.parametrize("recorded", [False, True])
+def test_edited_older_slot_does_not_power_off_the_other_machine(cluster, recorded):
+    claims = contest_between_running_machines(cluster, recorded=recorded)
+    assert [name for name in ("old", "new") if invalid(cluster, name)] == ["old" if recorded else "new"]
 
     cluster.delete_claim(claims["old"])
     cluster.run(120)
 
     assert (cluster.power("old"), cluster.power("new")) == ("up", "up")
-    if not validated:
+    if not recorded:
         assert "also used by slot new" in cluster.condition(cluster.slot("old"), "NeedsHuman").message
 
     point_at(cluster, "old", "old")
@@ -108,9 +105,9 @@ def test_edited_older_slot_does_not_power_off_the_other_machine(cluster, validat
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("deleted", ["old", "new"])
-@pytest.mark.parametrize("validated", [False, True])
-def test_contested_slot_is_deleted_without_a_shutdown(cluster, validated, deleted):
-    claims = contest_between_running_machines(cluster, validated=validated)
+@pytest.mark.parametrize("recorded", [False, True])
+def test_contested_slot_is_deleted_without_a_shutdown(cluster, recorded, deleted):
+    claims = contest_between_running_machines(cluster, recorded=recorded)
 
     cluster.client.delete(Node, deleted, NAMESPACE)
     cluster.until("the slot is gone", lambda: deleted not in slot_names(cluster), within=30)
@@ -123,12 +120,12 @@ def test_contested_slot_is_deleted_without_a_shutdown(cluster, validated, delete
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("validated", "how"), [(True, "delete"), (True, "remove finalizer"), (False, "operator down")])
-def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, validated, how):
-    claims = contest_between_running_machines(cluster, validated=validated)
+@pytest.mark.parametrize(("recorded", "how"), [(True, "delete"), (True, "remove finalizer"), (False, "operator down")])
+def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, recorded, how):
+    claims = contest_between_running_machines(cluster, recorded=recorded)
     if how == "operator down":
         cluster.kill_operator()
-        cluster.annotate(cluster.slot("old"), {SharedDevices.annotation: None})
+        cluster.annotate(cluster.slot("old"), {PowerDevices.annotation: None})
     if how == "remove finalizer":
         cluster.client.patch(Node, "new", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
     cluster.client.delete(Node, "new", NAMESPACE)
@@ -138,7 +135,7 @@ def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, va
     cluster.run(120)
 
     assert (cluster.power("old"), cluster.power("new")) == ("up", "up")
-    assert f"{SharedDevices.annotation}-" in cluster.condition(cluster.slot("old"), "NeedsHuman").message
+    assert f"{PowerDevices.annotation}-" in cluster.condition(cluster.slot("old"), "NeedsHuman").message
     point_at(cluster, "old", "old")
     cluster.until("off", lambda: cluster.power("old") == "off", within=120)
     assert cluster.power("new") == "up"
@@ -146,11 +143,11 @@ def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, va
 
 @pytest.mark.slow
 def test_correct_slot_powers_off_after_the_user_confirms_its_device(cluster):
-    claims = contest_between_running_machines(cluster, validated=True)
+    claims = contest_between_running_machines(cluster, recorded=True)
     cluster.client.delete(Node, "old", NAMESPACE)
     cluster.delete_claim(claims["new"])
     cluster.until("the slot is gone", lambda: "old" not in slot_names(cluster), within=30)
 
-    cluster.annotate(cluster.slot("new"), {SharedDevices.annotation: None})
+    cluster.annotate(cluster.slot("new"), {PowerDevices.annotation: None})
 
     cluster.until("off", lambda: cluster.power("new") == "off", within=120)

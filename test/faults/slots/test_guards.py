@@ -38,6 +38,7 @@ from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.slot.device_conflicts import PowerDevices
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 from homelab_autoscaler.views.detail import MachineDetailReader
@@ -164,7 +165,7 @@ def check_shared_device(cluster, operation):
     def copy_device_to_older_slot():
         patch = {"spec": redfish_slot_spec("m")}
         cluster.client.patch(Node, "other", NAMESPACE, MergePatch(patch))
-        cluster.client.patch_status(cluster.slot(), {"observedGeneration": None})
+        cluster.annotate(cluster.slot(), {PowerDevices.annotation: None})
 
     trigger = prepare_operation(cluster, operation, slot=redfish_slot_spec("m"))
     cluster.run(10)  # Otherwise the pause after the startup Job would block the shutdown too.

@@ -22,7 +22,7 @@ RECORDS = {
         "power-on-record",
         "pending-shutdown",
         "shutdown-record",
-        "shared-devices",
+        "power-devices",
     )
 }
 DENIAL = "only the operator can set or change the annotation"

@@ -11,7 +11,7 @@ from pydantic.alias_generators import to_camel
 import homelab_autoscaler
 from homelab_api.v2alpha1 import Group, NodeClaim
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
-from homelab_autoscaler.slot.device_conflicts import SharedDevice, SharedDevices
+from homelab_autoscaler.slot.device_conflicts import PowerDevices
 from homelab_autoscaler.slot.record import record_types
 
 TIME = "2026-03-04T09:00:00Z"
@@ -19,11 +19,11 @@ EXAMPLES = {
     "freeze": {"until": TIME, "since": TIME, "reason": "r"},
     "paused-timers": {"until": None, "remainingStartupTime": "5m0s", "nodeWait": {"since": TIME, "rebootUntil": TIME}},
     "pending-shutdown": {"claimUid": "c", "pendingSince": TIME, "completedAt": TIME, "carriedOver": True},
+    "power-devices": {"kept": ["d"], "shared": {"d": ["s"]}},
     "power-on-record": {"state": "ShutDown", "since": TIME, "previousBootId": "n/b", "immediateRestarts": 1},
     "power-test": {"until": TIME, "wasRunning": True, "startedBy": "ada"},
     "probe-record": {"request": "1", "startedAt": TIME, "outcome": "Passed", "powerState": "off", "watts": 0.0},
     "remembered-node": {"name": "n", "labels": {"a": "b"}, "taints": [{"key": "a", "effect": "NoSchedule"}]},
-    "shared-devices": {"devices": [{"digest": "d", "otherSlotUid": "s"}]},
     "shutdown-record": {"recentShutdownTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
     "wake-backoff": {
         "outcomes": {"apps/1f": "Unused"},
@@ -112,6 +112,4 @@ def test_class_is_named_after_its_annotation(record_type):
 
 
 def test_invalid_shared_device_does_not_discard_the_other_entries():
-    record = SharedDevices.parse('{"devices":[{"digest":"a","otherSlotUid":"u"},{"digest":"b"},7]}')
-
-    assert record == SharedDevices((SharedDevice("a", "u"),))
+    assert PowerDevices.parse('{"shared":{"a":["u"],"b":7}}') == PowerDevices(shared={"a": ("u",)})

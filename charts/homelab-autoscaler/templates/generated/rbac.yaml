@@ -1697,6 +1697,9 @@ spec:
     - expression: '!(''infra.homecluster.dev/pending-shutdown'' in variables.after) || ''infra.homecluster.dev/pending-shutdown'' in variables.before && variables.before[''infra.homecluster.dev/pending-shutdown''] == variables.after[''infra.homecluster.dev/pending-shutdown'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/pending-shutdown. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/power-devices'' in variables.after) || ''infra.homecluster.dev/power-devices'' in variables.before && variables.before[''infra.homecluster.dev/power-devices''] == variables.after[''infra.homecluster.dev/power-devices'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/power-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/power-on-record'' in variables.after) || ''infra.homecluster.dev/power-on-record'' in variables.before && variables.before[''infra.homecluster.dev/power-on-record''] == variables.after[''infra.homecluster.dev/power-on-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/power-on-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
@@ -1705,9 +1708,6 @@ spec:
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/rollout-record'' in variables.after) || ''infra.homecluster.dev/rollout-record'' in variables.before && variables.before[''infra.homecluster.dev/rollout-record''] == variables.after[''infra.homecluster.dev/rollout-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/rollout-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices'' in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/shutdown-record'' in variables.after) || ''infra.homecluster.dev/shutdown-record'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-record''] == variables.after[''infra.homecluster.dev/shutdown-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'

@@ -97,10 +97,7 @@ def has_workload(slot: str, state: ReplayState) -> bool:
 
 
 class MaintenanceTakesTurns(Monitor):
-    """A pool wakes one machine for maintenance at a time, and only one that has not been used for `afterOff`.
-
-    A wake that was shed does not count as use.
-    """
+    """A pool wakes one machine for maintenance at a time, and only one that has not been used for `afterOff`."""
 
     guarantee = "W3"
 
@@ -108,7 +105,7 @@ class MaintenanceTakesTurns(Monitor):
         self._used_at: dict[str, datetime] = {}
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if release_reason(entry) not in {"", "UpsShed"} and phase(entry.before) == "ready":
+        if release_reason(entry) and phase(entry.before) == "ready":
             self._used_at[entry.before["spec"]["slotRef"]["name"]] = entry.at.replace(microsecond=0)
         if not _creates_claim(entry, "Maintenance"):
             return
