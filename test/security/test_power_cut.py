@@ -9,7 +9,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
-from homelab_autoscaler.runtime import ApiError, MergePatch
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(900)]
@@ -40,11 +40,6 @@ def wait_until_ready(pool, slot):
 
 def cordon(pool, slot, *, on):
     pool.client.patch(CoreNode, f"node-{slot}", None, MergePatch({"spec": {"unschedulable": on}}))
-
-
-def assert_cannot_be_forged(pool, slot, annotation):
-    with pytest.raises(ApiError, match="only the operator"):
-        pool.client.patch(Node, slot, pool.namespace, MergePatch({"metadata": {"annotations": {annotation: "{}"}}}))
 
 
 @pytest.mark.parametrize("kills", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
