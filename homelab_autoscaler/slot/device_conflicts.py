@@ -1,7 +1,7 @@
 """Finds slots that use the same power device, and decides which of them keeps it.
 
-The operator records a slot's devices in an annotation while the slot is valid. A slot that has recorded a device keeps
-it, so editing an old slot cannot take a device from a newer one. Otherwise the older slot keeps it. See
+The operator records a slot's devices in an annotation, except those that it has lost. A slot that has recorded a device
+keeps it, so editing an old slot cannot take a device from a newer one. Otherwise the older slot keeps it. See
 docs/design/power-drivers.md#one-slot-per-device.
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -20,7 +20,7 @@ from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.slot.record import RecordWithDefaults, Text
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from homelab_api.device_identity import Device
     from homelab_api.v2alpha1 import Node
@@ -34,36 +34,16 @@ _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 @dataclass(frozen=True)
 class PowerDevices(RecordWithDefaults):
-    """The power devices that the slot has been using. It keeps them if another slot refers to them too."""
+    """The slot's power devices, each as a hash of its address and the slot's UID. Remove it to confirm the devices."""
 
     annotation = f"{names.GROUP}/power-devices"
     operator_only = True
     repaired = True
 
-    digests: tuple[Text, ...] = ()
-    """A hash of each device's address and the slot's UID."""
-
-
-@dataclass(frozen=True, order=True)
-class SharedDevice:
-    """An entry of `SharedDevices`."""
-
-    digest: Text
-    """The device, as in `power-devices`."""
-    other_slot_uid: Text
-    """The other slot."""
-
-
-@dataclass(frozen=True)
-class SharedDevices(RecordWithDefaults):
-    """Power devices that another slot used while its machine may have been on. Remove it to confirm the devices."""
-
-    annotation = f"{names.GROUP}/shared-devices"
-    operator_only = True
-    repaired = True
-
-    devices: tuple[OnErrorOmit[SharedDevice], ...] = ()
-    """One entry for each device and other slot. An invalid entry does not affect the others."""
+    kept: tuple[Text, ...] = ()
+    """The devices that the slot keeps if another slot refers to them too."""
+    shared: dict[str, OnErrorOmit[tuple[Text, ...]]] = field(default_factory=dict)
+    """For each device, the UIDs of the other slots that used it while their machines may have been on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,7 +101,7 @@ class FormerConflict:
         """What the user should do."""
         return (
             "Correct this slot. If the device belongs to its machine, run `kubectl annotate "
-            f"nodes.{names.GROUP} {self.slot.name} -n {self.slot.namespace} {SharedDevices.annotation}-`"
+            f"nodes.{names.GROUP} {self.slot.name} -n {self.slot.namespace} {PowerDevices.annotation}-`"
         )
 
 
@@ -146,27 +126,32 @@ def find_lost_device(slot: Node, slots_by_device: SlotsByDevice) -> DeviceConfli
 
 
 def find_former_conflict(slot: Node) -> FormerConflict | None:
-    """Return a device of the slot that is in its `SharedDevices`, or None."""
-    digests = {entry.digest for entry in SharedDevices.read(slot).devices}
+    """Return a device of the slot that is in `PowerDevices.shared`, or None."""
+    digests = PowerDevices.read(slot).shared
     shared = (FormerConflict(slot, *entry) for entry in devices_of_slot(slot) if _digest(slot, entry[1]) in digests)
     return next(shared, None)
 
 
-def shared_device_record(
-    slot: Node, conflicts: Iterable[DeviceConflict], exists: Callable[[str], bool]
-) -> SharedDevices | None:
-    """Return the record to store, or None if the slot shares no device.
+def device_record(
+    slot: Node, conflicts: Sequence[DeviceConflict], may_be_on: Callable[[Node], bool], exists: Callable[[str], bool]
+) -> PowerDevices | None:
+    """Return the record to store, or None if the slot has no device.
 
     Args:
         slot: The slot.
-        conflicts: The slot's conflicts in which the other slot's machine may be on.
-        exists: Whether a slot has this UID. The entry of a deleted slot is kept while `slot` uses the device.
+        conflicts: All conflicts of the slot.
+        may_be_on: Whether another slot's machine may be on.
+        exists: Whether a slot has this UID. A deleted slot stays in `shared` while `slot` uses the device.
     """
-    entries = {SharedDevice(_digest(slot, conflict.device), conflict.other.uid) for conflict in conflicts}
-    for entry in SharedDevices.read(slot).devices:
-        if entry.digest in _digests(slot) and not exists(entry.other_slot_uid):
-            entries.add(entry)
-    return SharedDevices(tuple(sorted(entries))) if entries else None
+    kept, shared = set(), {}
+    for _, device in devices_of_slot(slot):
+        digest, rivals = _digest(slot, device), [conflict for conflict in conflicts if conflict.device == device]
+        if all(conflict.keeps_device for conflict in rivals):
+            kept.add(digest)
+        deleted = {uid for uid in PowerDevices.read(slot).shared.get(digest, ()) if not exists(uid)}
+        if uids := deleted | {conflict.other.uid for conflict in rivals if may_be_on(conflict.other)}:
+            shared[digest] = tuple(sorted(uids))
+    return PowerDevices(tuple(sorted(kept)), shared) if kept or shared else None
 
 
 def devices_of_slot(slot: Node) -> Iterator[tuple[str, Device]]:
@@ -174,11 +159,6 @@ def devices_of_slot(slot: Node) -> Iterator[tuple[str, Device]]:
     for path, driver, settings in slot.spec.power.drivers() if slot.spec.power else ():
         for device in DRIVERS[driver].devices(settings):
             yield path, device
-
-
-def device_record(slot: Node) -> PowerDevices | None:
-    """Return the record for the slot's current spec, or None if it has no device."""
-    return PowerDevices(digests) if (digests := _digests(slot)) else None
 
 
 def device_index_keys(slot: Node) -> set[str]:
@@ -218,12 +198,8 @@ def _key(slot: Node, device: Device, part: str | None) -> str:
 
 def _rank(slot: Node, device: Device) -> tuple[bool, tuple[datetime, str]]:
     """Return a sort key. The slot with the lowest key keeps the device."""
-    is_new_to_slot = _digest(slot, device) not in PowerDevices.read(slot).digests
+    is_new_to_slot = _digest(slot, device) not in PowerDevices.read(slot).kept
     return is_new_to_slot, creation_order(slot)
-
-
-def _digests(slot: Node) -> tuple[str, ...]:
-    return tuple(sorted({_digest(slot, device) for _, device in devices_of_slot(slot)}))
 
 
 def _digest(slot: Node, device: Device) -> str:

@@ -51,15 +51,13 @@ from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import identify_job
-from homelab_autoscaler.slot.local_storage import LocalStorage
 from homelab_autoscaler.slot.lock import read_lock
-from homelab_autoscaler.slot.machine_identity import MachineIdentity
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeRecord
-from homelab_autoscaler.slot.reclaim_request import LastReclaim, read_reclaim_request
+from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
 from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
@@ -141,7 +139,7 @@ def annotations(data):
     assert_short(repr(pause and pause.deadline), repr(Boot.read(slot)))
     assert_short(shutdowns.job_name, shutdowns.claim_uid, PowerOffCommand.read(slot).error)
     assert ShutdownProgress.parse(shutdowns.serialize()) is not None
-    for record_type in (Boot, PowerOffCommand, PowerTest, ProbeRecord, LocalStorage, LastReclaim, MachineIdentity):
+    for record_type in (Boot, PowerOffCommand, PowerTest, ProbeRecord):
         assert_short(repr(record_type.read(slot)))
     for record_type in record_types().values():
         if (record := record_type.read(slot)) is not None:

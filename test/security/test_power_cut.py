@@ -9,8 +9,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
-from homelab_autoscaler.runtime import ApiError, MergePatch
-from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.requests import StoredRequests
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(900)]
@@ -41,11 +40,6 @@ def wait_until_ready(pool, slot):
 
 def cordon(pool, slot, *, on):
     pool.client.patch(CoreNode, f"node-{slot}", None, MergePatch({"spec": {"unschedulable": on}}))
-
-
-def assert_cannot_be_forged(pool, slot, annotation):
-    with pytest.raises(ApiError, match="only the operator"):
-        pool.client.patch(Node, slot, pool.namespace, MergePatch({"metadata": {"annotations": {annotation: "{}"}}}))
 
 
 @pytest.mark.parametrize("kills", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
@@ -104,7 +98,6 @@ def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, poo
     claim = wait_until_ready(pool, slot)
     assert claim.spec.request.call is Call.MAINTENANCE
     configure(pool, "maintained", maintenance={"afterOff": "14d"})
-    assert_cannot_be_forged(pool, slot, MaintenanceRecord.annotation)
 
     cordon(pool, slot, on=True)
     configure(pool, "maintained", maintenance={"duration": "1s"})
@@ -115,7 +108,5 @@ def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, poo
     assert active_claims(pool, slot)[0].wants_machine
 
     cordon(pool, slot, on=False)
-    pool.until(
-        "the off time restarts", lambda: MaintenanceRecord.read(pool.slot(slot)).off_since > claim.status.ready_at
-    )
+    pool.until("it is off", lambda: (status := pool.slot(slot).status).last_shutdown_time and status.last_claim)
     assert (cluster.commands(slot), pool.slot(slot).status.last_claim.reason) == (["on", "off"], "Expired")

@@ -25,7 +25,6 @@ from homelab_autoscaler.controllers.slot import (
     cleanup,
     finalizer,
     hosts,
-    maintenance,
     operations,
     pending_shutdown,
     requests,
@@ -114,8 +113,7 @@ STAGES: Final = (
             cleanup.finish_missed_return,  # Starts the grace period that delays the shutdown of a returned machine.
             delete_tampered_jobs,  # Before `resume_suspended_jobs`, which would resume such a Job.
             operations.watch_unsuspended_job,
-            cleanup.record_shared_devices,
-            maintenance.update_record,
+            cleanup.record_machine,
         ),
         on_stop=END,
     ),
@@ -142,10 +140,9 @@ STAGES: Final = (
         steps=(
             status.report_last_job_failure,  # First, so that the condition is reported whichever step stops.
             cleanup.repair_annotations,  # A shutdown would read a corrupted sequence number or record as empty.
-            cleanup.record_power_devices,  # After `check_config`, because only a valid slot may keep a device.
             cleanup.record_foreign_lock,  # Starts the timeout of a lock for which an operation may have to wait.
             requests.list_requests_on_claim,
-            cleanup.record_local_storage,  # Before a drain removes the evidence.
+            status.report_node_retention,  # Before a drain removes the evidence.
             requests.sync_node,
             # No operation is due until the previous one has ended and its end is recorded.
             resolve_stopped_job,  # Before `record_missing_shutdown_job`, which would count the Job as lost.
@@ -162,7 +159,6 @@ STAGES: Final = (
             operations.follow_operation,
             # The steps below run only if no operation is in progress either.
             cleanup.clear_stale_lock,
-            cleanup.record_machine_identity,
             cleanup.clean_up_powered_off,
             cleanup.probe_power_device,
         ),

@@ -22,9 +22,7 @@ RECORDS = {
         "boot",
         "power-off-command",
         "shutdown-progress",
-        "last-reclaim",
         "power-devices",
-        "shared-devices",
     )
 }
 DENIAL = "only the operator can set or change the annotation"

@@ -11,27 +11,25 @@ from pydantic.alias_generators import to_camel
 import homelab_autoscaler
 from homelab_api.v2alpha1 import Group, NodeClaim
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
-from homelab_autoscaler.slot.device_conflicts import SharedDevice, SharedDevices
+from homelab_autoscaler.slot.device_conflicts import PowerDevices
 from homelab_autoscaler.slot.record import record_types
 
 TIME = "2026-03-04T09:00:00Z"
 EXAMPLES = {
     "boot": {"id": "b", "since": TIME, "manual": True, "immediateRestarts": 1, "claimUid": "c", "carriedOver": True},
     "freeze": {"until": TIME, "since": TIME, "reason": "r"},
-    "last-reclaim": {"nodeUid": "n", "requestedAt": TIME, "reclaimUid": "r"},
-    "local-storage": {"reason": "PinnedVolume", "detail": "d"},
-    "machine-identity": {"systemUuid": "ab", "machineId": "cd"},
-    "maintenance-record": {"offSince": TIME, "wasOn": True, "failures": 1, "lastFailureReason": "StuckTransition"},
-    "moved-pods": {"recordedAt": TIME, "ownerUids": ["o"], "stuck": True},
     "paused-timers": {"until": None, "remainingStartupTime": "5m0s", "nodeWait": {"since": TIME, "rebootUntil": TIME}},
-    "power-devices": {"digests": ["d"]},
+    "power-devices": {"kept": ["d"], "shared": {"d": ["s"]}},
     "power-off-command": {"outcome": "Unknown", "at": TIME, "error": "e", "failure": "Unreachable"},
     "power-test": {"until": TIME, "wasRunning": True, "startedBy": "ada"},
     "probe-record": {"request": "1", "startedAt": TIME, "outcome": "Passed", "powerState": "off", "watts": 0.0},
     "remembered-node": {"name": "n", "labels": {"a": "b"}, "taints": [{"key": "a", "effect": "NoSchedule"}]},
-    "shared-devices": {"devices": [{"digest": "d", "otherSlotUid": "s"}]},
     "shutdown-progress": {"recentShutdownTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
-    "wake-backoff": {"outcomes": {"apps/1f": "Unused"}, "backoffs": {"apps/*": {"failures": 1, "until": TIME}}},
+    "wake-backoff": {
+        "outcomes": {"apps/1f": "Unused"},
+        "backoffs": {"apps/*": {"failures": 1, "until": TIME}},
+        "moved": {"recordedAt": TIME, "ownerUids": ["o"], "stuck": True},
+    },
 }
 RECORDS = {key.partition("/")[2]: record_type for key, record_type in record_types().items()}
 every_record = pytest.mark.parametrize("record_type", RECORDS.values(), ids=RECORDS)
@@ -114,6 +112,4 @@ def test_class_is_named_after_its_annotation(record_type):
 
 
 def test_invalid_shared_device_does_not_discard_the_other_entries():
-    record = SharedDevices.parse('{"devices":[{"digest":"a","otherSlotUid":"u"},{"digest":"b"},7]}')
-
-    assert record == SharedDevices((SharedDevice("a", "u"),))
+    assert PowerDevices.parse('{"shared":{"a":["u"],"b":7}}') == PowerDevices(shared={"a": ("u",)})
