@@ -113,6 +113,11 @@ class Machine:
         return self._power is not Power.OFF
 
     @property
+    def is_suspended(self) -> bool:
+        """Whether the machine is suspended to RAM or is resuming, so that it keeps its boot ID."""
+        return self._suspended
+
+    @property
     def kubelet(self) -> Kubelet | None:
         """The running kubelet, or None if there is none or the machine is suspended."""
         return None if self._suspended else self._kubelet

@@ -5,6 +5,7 @@ import random
 import pytest
 from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE
+from virtual.combinations.household import scenario
 from virtual.combinations.household.computer import Fault
 from virtual.combinations.household.network import Network
 from virtual.combinations.household.person import Household
@@ -18,6 +19,12 @@ from homelab_autoscaler.lifecycle import requests
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
+
+
+@pytest.fixture
+def original_actions(monkeypatch):
+    """Keep the actions with which a seed was chosen. Any further action gives the seed a different timeline."""
+    monkeypatch.setattr(scenario, "_HARD_SHUTDOWNS", {})
 
 
 @pytest.mark.slow
@@ -34,7 +41,7 @@ pytestmark = pytest.mark.faults
         ("hypervisor", 139),
     ],
 )
-def test_household_keeps_every_rule(example, seed):
+def test_household_keeps_every_rule(example, seed, original_actions):
     result = run_household(seed, [example])
     assert not result.violations, result.timeline
 
@@ -50,7 +57,7 @@ def test_household_keeps_every_rule(example, seed):
         pytest.param("hypervisor", 34315, id="a pod for a guest whose host is unavailable"),
     ],
 )
-def test_wanted_machine_is_woken_without_a_loop_or_a_second_job(example, seed):
+def test_wanted_machine_is_woken_without_a_loop_or_a_second_job(example, seed, original_actions):
     result = run_household(seed, [example])
     assert not result.violations, result.timeline
 

@@ -285,6 +285,10 @@ VIOLATIONS = {
     "S20": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=False))),
     "S20 old response": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=True).wait(20))),
     "S21 early startup": (HostOutlastsDependents, lambda: guest_booted("booting")),
+    "S21 host went down": (
+        HostOutlastsDependents,
+        lambda: guest_booted().power("off", "h").wait(20).command("on", "c-wake"),
+    ),
     "S21 early shutdown": (HostOutlastsDependents, lambda: guest_booted().command("off", "s", machine="h")),
     "S18 claimed": (NoObsoleteJobUnsuspended, lambda: booted().job("s", "shutdown").unsuspend("s")),
     "S18 not claimed": (NoObsoleteJobUnsuspended, lambda: HistoryBuilder().job("s", "startup").unsuspend("s")),
@@ -481,6 +485,11 @@ VALID_SCENARIOS = {
     "S9": (NoJobsWhileReclaimed, lambda: shut_down(booted()).put("reclaim", "m", spec={"slotRef": {"name": "m"}})),
     "S19": (ReadyOnlyAfterBoot, lambda: booting().power("up").claim("c", "ready")),
     "S20": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=True))),
+    "S21 host just went down": (
+        HostOutlastsDependents,
+        lambda: guest_booted().power("off", "h").wait(5).command("on", "c-wake"),
+    ),
+    "S21 unplugged": (HostOutlastsDependents, lambda: guest_booted().unplug(60).command("off", "s", machine="h")),
     "S21": (HostOutlastsDependents, lambda: guest_booted().power("off").command("off", "s", machine="h")),
     "S18": (NoObsoleteJobUnsuspended, lambda: shut_down(delete_claim(booted()))),
     "S10": (AllowedTargets, lambda: shut_down(booted())),

@@ -6,12 +6,13 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import Monitor, job_slot, job_type, unsuspended_job
-from harness.record import PowerCommand
+from harness.record import PowerChange, PowerCommand
 from homelab_api import names
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from datetime import datetime
 
     from harness.monitors.base import ReplayState
     from harness.record import RecordEntry
@@ -35,14 +36,24 @@ class NoPowerOffWhileProbeFails(Monitor):
 
 
 class HostOutlastsDependents(Monitor):
-    """A Job powers a machine on only while its hosts are up. No Job powers a host off until that machine is off."""
+    """A Job powers a machine on only while its hosts are up. No Job powers a host off until that machine is off.
+
+    The operator needs some time to notice that a host has gone down, and cannot see a dependent that is hidden.
+    """
 
     guarantee = "S21"
 
     def __init__(self) -> None:
         self._started_by_job: dict[str, bool] = {}
+        self._up: set[str] = set()
+        self._noticed_at: dict[str, datetime] = {}
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if isinstance(entry, PowerChange) and entry.power == "up":
+            self._up.add(entry.machine)
+        elif isinstance(entry, PowerChange) and entry.machine in self._up:
+            self._up.remove(entry.machine)
+            self._noticed_at[entry.machine] = entry.at + _DETECTION_TIME
         if not isinstance(entry, PowerCommand):
             return
         if (entry.command, entry.result) == ("on", "accepted"):
@@ -51,9 +62,17 @@ class HostOutlastsDependents(Monitor):
             return
         if entry.command == "on":
             for host in state.slot_spec(entry.machine).get("dependsOn", ()):
-                if state.power.get(host) != "up":
+                is_known_down = host not in self._up and entry.at >= self._noticed_at.get(host, entry.at)
+                if is_known_down and not _comes_up_at(host, entry.at, state):
                     yield f"{entry.sender} powered {entry.machine} on although its host {host} is not up"
             return
         for dependent, by_job in self._started_by_job.items():
-            if by_job and state.is_on(dependent) and entry.machine in state.slot_spec(dependent).get("dependsOn", ()):
+            is_running = by_job and state.is_on(dependent) and not state.is_hidden(dependent, entry.at)
+            if is_running and entry.machine in state.slot_spec(dependent).get("dependsOn", ()):
                 yield f"{entry.sender} powered {entry.machine} off although {dependent} is on and depends on it"
+
+
+def _comes_up_at(machine: str, at: datetime, state: ReplayState) -> bool:
+    """The history lists a command before a change of power that has the same virtual time."""
+    changes = (entry for entry in state.history.entries if isinstance(entry, PowerChange))
+    return any((change.machine, change.power, change.at) == (machine, "up", at) for change in changes)

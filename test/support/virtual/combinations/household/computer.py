@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
+from homelab_api.meta import parse_duration
 from homelab_simulation.machines.machine import MANUAL_SENDER
 from homelab_simulation.machines.spec import Power
 
@@ -22,6 +23,7 @@ class Fault(StrEnum):
     LOGIN = "a wrong host key or password"
     CONNECTION = "no connection"
     CHECK = "the script of the activity check is missing"
+    IGNORED = "a shutdown only stops its SSH server for a moment"
     LOST = "a shutdown has no result and no effect"
     LATE = "a shutdown has no result and takes effect minutes later"
 
@@ -32,6 +34,25 @@ class ProbeFault(StrEnum):
     OUTAGE = "the operator cannot reach it, but Jobs can"
     WRONG_PORT = "its slot gets a wrong port"
     NOT_READY = "its service is not ready"
+
+
+@dataclass
+class Boot:
+    """One boot of a machine. A standalone machine also begins a new one whenever it responds to its probe again.
+
+    Attributes:
+        woken_at: When a driver began it. It is infinite for any other boot.
+        kept_since: When its `manualPowerOn.keepFor` began, unless the user or a power cut has ended that time.
+        is_owners: The machine has an owner, and may be reclaimed whenever nothing requests it.
+        is_reboot_under_claim: It continues the previous boot, provided that a request lasts until it is seen.
+        is_seen: The machine has responded for long enough that the operator knows this boot.
+    """
+
+    woken_at: float = math.inf
+    kept_since: float = -math.inf
+    is_owners: bool = False
+    is_reboot_under_claim: bool = False
+    is_seen: bool = False
 
 
 @dataclass(eq=False)
@@ -45,14 +66,17 @@ class Computer:
         copying_until: The person copies files to it until then, without a login or an inhibitor.
         in_use_since: When the current period of use began.
         answered_in_use: Its activity check has reported use, and neither an idle answer nor a power-off has followed.
+        check_failed: The last run of its activity check gave no answer.
         confirmed_logins: The person has allowed the running power test to end logins.
         drivers: When each running driver started, by its action, such as "off".
         kill_startup: Its next startup Job is killed after it has sent its command.
         has_power_off: The machine has accepted a driver's power-off in this boot.
+        reboots: It boots again by itself after each power-off by a driver.
+        was_shut_down: It is off because of a driver's power-off.
         is_watched: A shutdown Job has sent its command, and waits until the machine is off.
         unproven_at: When the last shutdown Job ended that sent a command and left its effect open.
-        appeared_at: When the person last made it appear, by a boot or with its cable. None after a driver's boot.
-        with_owner: It has an owner, who made it appear and has not returned it.
+        appeared_at: When it last came up without a driver. None after a driver's boot.
+        with_owner: It may be reclaimed for its owner now.
         claimed_until: The end of the user's setting "on".
         kept_off_until: The end of the user's setting "off". At most one of the two is in the future.
         forced_until: When the force of `unclaim --force` ended. It is infinite during the forced boot.
@@ -65,8 +89,8 @@ class Computer:
         adopted: It was running when its slot was created, and the person has not released it.
         untested: It waits for its first power test.
         workloads: The API path of each Job and Deployment that was created for it, by name.
-        host: The hypervisor of a virtual machine.
-        guests: The virtual machines of a hypervisor that have a slot.
+        host: The machine that it depends on.
+        dependents: The machines that depend on it.
         foreign_guest_since: When the person started a guest without a slot, if that is running.
     """
 
@@ -79,15 +103,18 @@ class Computer:
     copying_until: float = 0
     in_use_since: float = 0
     answered_in_use: bool = False
-    stopped_by_person: bool = False
+    check_failed: bool = False
     confirmed_logins: bool = False
     fault: Fault | None = None
     drivers: dict[str, float] = field(default_factory=dict)
     kill_startup: bool = False
     has_power_off: bool = False
+    reboots: bool = False
+    was_shut_down: bool = False
     is_watched: bool = False
     unproven_at: float | None = None
     appeared_at: float | None = None
+    boot: Boot = field(default_factory=Boot)
     with_owner: bool = False
     reclaimed: bool = False
     claimed_until: float = 0
@@ -105,7 +132,7 @@ class Computer:
     workloads: dict[str, str] = field(default_factory=dict)
     probe_fault: ProbeFault | None = None
     host: Computer | None = None
-    guests: list[Computer] = field(default_factory=list)
+    dependents: list[Computer] = field(default_factory=list)
     foreign_guest_since: float | None = None
 
     def __post_init__(self) -> None:
@@ -126,6 +153,31 @@ class Computer:
     @property
     def is_standalone(self) -> bool:
         return "probe" in self.slot
+
+    @property
+    def is_virtual(self) -> bool:
+        return "proxmox" in self.slot["power"]
+
+    @property
+    def has_power_device(self) -> bool:
+        """Whether its power control works without its own network and operating system."""
+        return self.is_virtual or "ipmi" in self.slot["power"]
+
+    @property
+    def guests(self) -> list[Computer]:
+        """Its virtual machines that have a slot."""
+        return [each for each in self.dependents if each.is_virtual]
+
+    @property
+    def resumes_boot(self) -> bool:
+        """Whether a power-on continues the current boot. A probe cannot tell a resume from a boot."""
+        return self.machine.is_suspended and not self.is_standalone
+
+    @property
+    def kept_until(self) -> float:
+        """The end of `manualPowerOn.keepFor` in this boot."""
+        keep_for = (self.pool.get("manualPowerOn") or {}).get("keepFor", "0s")
+        return self.boot.kept_since + parse_duration(keep_for).total_seconds()
 
     @property
     def probe(self) -> tuple[str, JsonObject]:
@@ -155,6 +207,16 @@ class Computer:
         self.claimed_until = 0
         self.kept_off_until, self.forced_until = min(self.kept_off_until, now), min(self.forced_until, now)
 
+    def set_off(self, until: float) -> None:
+        """Apply the user's setting "off". It ends `keepFor` only for a boot that began earlier."""
+        self.kept_off_until = until
+        if self.boot.is_seen:
+            self.boot.kept_since = -math.inf
+
+    def begin_boot_without_claim(self, at: float) -> None:
+        self.appeared_at, self.with_owner = at, "killIfCommands" in self.slot
+        self.boot = Boot(kept_since=at, is_owners=self.with_owner)
+
     def begin_use(self, now: float) -> None:
         if not self.is_in_use(now):
             self.in_use_since = now
@@ -162,7 +224,6 @@ class Computer:
     def command(self, command: str, sender: str, **behaviour: Any) -> None:
         """Start a boot or a shutdown. `behaviour` applies only to this one."""
         self._set_behaviour(behaviour)
-        self.stopped_by_person = (command, sender) == ("off", MANUAL_SENDER)
         self.machine.command(command, sender)
 
     def reboot(self, seconds: float) -> None:
@@ -186,6 +247,9 @@ class Computer:
         self.machine.set_behaviour(usual.with_changes(changes | {"kubelet_hung": not self.plugged_in}))
 
     def _on_power_change(self, machine: Machine) -> None:
+        self.was_shut_down = machine.power is Power.OFF and self.has_power_off
+        if machine.power is Power.BOOTING and not machine.is_suspended:  # A resumed machine may still power off.
+            self.unproven_at = None
         if machine.power in {Power.OFF, Power.BOOTING}:
             self.ordered_off &= not self.has_power_off
             self.has_power_off = False

@@ -22,7 +22,7 @@ from homelab_autoscaler.power.run import execute_request
 from homelab_autoscaler.power.transport.network import NetworkInterface
 from homelab_simulation.machines.spec import Power
 from virtual import drivers
-from virtual.combinations.household.computer import Fault
+from virtual.combinations.household.computer import Boot, Fault
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -35,7 +35,9 @@ _INTERFACE: Final = NetworkInterface(2, "eth0", "", flags=0x1043, addresses=(IPv
 _DENIAL: Final = b"Call to PowerOff failed: Access denied"
 _INHIBITORS: Final = b'{"type":"a(ssssuu)","data":[[["shutdown","APT","APT is installing","block",0,812]]]}'
 _IPMI_POWER_UP: Final = 1
-_REBOOT_SECONDS: Final = 450
+_PROXMOX_TASK: Final = "UPID:pve:1:qmshutdown"
+_SSH_DOWN_SECONDS: Final = 60
+"""Long enough for an SSH shutdown Job to succeed."""
 _LATE_SECONDS: Final = 480
 """Longer than a shutdown Job waits."""
 
@@ -47,6 +49,7 @@ class Network(threading.local):
         self._household = household
         self._cluster = household.cluster
         self._sent = False
+        self._ssh_down_until = 0.0
         self._unused_packet: PowerCommand | None = None
 
     @contextlib.contextmanager
@@ -94,7 +97,8 @@ class Network(threading.local):
         return self._computer.plugged_in and self._computer.machine.power in {Power.UP, Power.STOPPING}
 
     def _connect(self, address: tuple[str, int], timeout: float) -> Any:
-        if not self._answers() or (self._computer.fault is Fault.CONNECTION and address[1] == 22):
+        is_ssh_down = self._computer.fault is Fault.CONNECTION or self._cluster.seconds < self._ssh_down_until
+        if not self._answers() or (is_ssh_down and address[1] == 22):
             self._clock.request("wait", timeout)
             raise TimeoutError
         if not self._computer.is_up:
@@ -109,7 +113,9 @@ class Network(threading.local):
         if self._computer.fault is Fault.LOGIN:
             raise asyncssh.HostKeyNotVerifiable("the host key is not trusted")
         return SimpleNamespace(
-            is_closed=lambda: not self._computer.is_reachable, abort=lambda: None, create_session=self._run_command
+            is_closed=lambda: not self._computer.is_reachable or self._cluster.seconds < self._ssh_down_until,
+            abort=lambda: None,
+            create_session=self._run_command,
         )
 
     async def _run_command(self, create_session: Any, command: str, **__: object) -> Any:
@@ -160,14 +166,16 @@ class Network(threading.local):
             raise CredentialsError("the host rejected the token")
         if "/cluster/resources" in path:
             return {"data": [{"vmid": computer.slot["power"]["proxmox"]["vmid"], "node": "pve"}]}
+        if "/tasks/" in path:  # The guest has no HA, so Proxmox sends no stop after the task has ended.
+            return {"data": {"status": "running" if computer.machine.is_on else "stopped", "exitstatus": "OK"}}
         if method == "GET":
             return {"data": {"status": "running" if computer.machine.is_on else "stopped"}}
         if path.endswith("/start"):
             self._power_on()
-        else:
-            self._household.judges[computer.name].check_power_off_command()
-            self._power_off()
-        return {}
+            return {}
+        self._household.judges[computer.name].check_power_off_command()
+        self._power_off()
+        return {"data": _PROXMOX_TASK}
 
     def _is_inhibited(self) -> bool:
         return self._cluster.seconds < self._computer.inhibited_until
@@ -176,13 +184,9 @@ class Network(threading.local):
         computer = self._computer
         self._sent, self._unused_packet = True, None
         self._household.judges[computer.name].check_power_on_command(self._started_at)
-        resumes_persons_boot = computer.machine.behaviour.suspends and computer.stopped_by_person
-        computer.appeared_at = computer.appeared_at if resumes_persons_boot else None
-        if not computer.machine.behaviour.suspends:  # A resumed machine may still act on its power-off.
-            computer.unproven_at = None
-            # Directly after the owner's shutdown, the cluster cannot tell this boot from the owner's reboot.
-            off_for = self._cluster.time.now() - computer.machine.history[-1][0]
-            computer.with_owner &= computer.stopped_by_person and off_for.total_seconds() < _REBOOT_SECONDS
+        if not computer.resumes_boot:
+            computer.appeared_at, computer.boot = None, Boot(woken_at=self._cluster.seconds)
+        computer.with_owner = computer.was_shut_down = False
         computer.ordered_off = False
         self._clock.request("call", partial(computer.command, "on", self._job, firmware_delay=0))
         if computer.kill_startup:
@@ -195,8 +199,11 @@ class Network(threading.local):
         self._sent = computer.is_watched = True
         if computer.has_power_off or not computer.is_up:
             return
-        if computer.fault is Fault.LOST or self._is_inhibited():
+        if computer.fault in {Fault.IGNORED, Fault.LOST} or self._is_inhibited():
             behaviour = {"power_off": "lie"}
+            self._household.counts["ignored shutdowns"] += 1
+            if computer.fault is Fault.IGNORED:
+                self._ssh_down_until = self._cluster.seconds + _SSH_DOWN_SECONDS
         else:
             computer.has_power_off = True
             self._household.judges[computer.name].on_power_off()

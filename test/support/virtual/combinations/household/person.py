@@ -49,6 +49,8 @@ if TYPE_CHECKING:
 _EXAMPLES_FOLDER: Final = Path(__file__).parents[5] / "examples"
 EXAMPLES: Final = sorted(file.parent.name for file in _EXAMPLES_FOLDER.glob("*/pool.yaml"))
 STEP_SECONDS: Final = 5
+_SHORT_REBOOT_SECONDS: Final = 60
+"""A claim outlasts a reboot of this length."""
 _APPS: Final = {
     "claim": claim.app,
     "unclaim": claim.unclaim_app,
@@ -66,8 +68,8 @@ class Household(Homelab):
     """Each action returns a description for the timeline, or "" if it is not possible now.
 
     Attributes:
+        battery_since: When the last power cut began.
         mains_since: When the last power cut ended. It is infinite during one.
-        hidden: See `RunHistory`.
     """
 
     machines: list[Computer]
@@ -76,10 +78,15 @@ class Household(Homelab):
         super().__init__(cluster, rng)
         self.counts: Counter[str] = Counter()
         self.judges: dict[str, Judge] = {}
-        self.mains_since = -math.inf
-        self.hidden: list[tuple[str, datetime, datetime]] = []
+        self.battery_since = self.mains_since = -math.inf
+        self._hidden: list[tuple[str, datetime, datetime]] = []
         self._hidden_since: dict[str, datetime] = {}
         self._last_command = ""
+
+    @property
+    def hidden(self) -> list[tuple[str, datetime, datetime]]:
+        """See `RunHistory`."""
+        return [*self._hidden, *((name, since, self.cluster.time.now()) for name, since in self._hidden_since.items())]
 
     def apply_example(self, example: str) -> None:
         """Create the example's pools and machines, and start the operator."""
@@ -114,7 +121,8 @@ class Household(Homelab):
         )
         cluster.change_node_spec(name, address=f"192.0.2.{100 + len(self.machines)}")
         computer = Computer(cluster.simulated_machine(name), pools[group], slot["spec"], untested=rng.random() < 0.2)
-        self._mark_appeared(computer)
+        computer.begin_boot_without_claim(cluster.seconds)
+        computer.boot.kept_since = -math.inf  # Every example adopts the first boot instead.
         self.machines.append(computer)
         self.judges[name] = self._connect(computer)
         has_check = rng.random() < 0.75
@@ -137,7 +145,8 @@ class Household(Homelab):
         return Judge(self, computer)
 
     def _answer_check(self, computer: Computer, command: str) -> str | None:
-        if not computer.plugged_in or computer.fault is Fault.CHECK:
+        computer.check_failed = not computer.plugged_in or computer.fault is Fault.CHECK
+        if computer.check_failed:
             return "command not found" if computer.plugged_in else None
         is_in_use = computer.is_in_use(self.cluster.seconds, ignore_logins="--ignore-logins" in command)
         computer.answered_in_use = is_in_use
@@ -158,6 +167,10 @@ class Household(Homelab):
 
     def _step(self, computer: Computer) -> None:
         """Do what happens without the person."""
+        behaviour = {"boot_seconds": 60} if computer.is_standalone else {}  # A probe can miss a shorter boot.
+        if computer.reboots and computer.was_shut_down and self.press_button(computer, **behaviour):
+            self.note(f"{computer.name}: it boots by itself")
+            self.counts["boots by itself"] += 1
         for script in list(computer.scripts):
             if reason := script.step(self.cluster.seconds):
                 self.note(f"{computer.name}: a script exits: {reason}")
@@ -174,11 +187,15 @@ class Household(Homelab):
 
     # At the machine
 
-    def press_button(self, computer: Computer) -> str:
-        if computer.machine.is_on or (computer.host and not computer.host.can_start_guest):
+    def press_button(self, computer: Computer, **behaviour: Any) -> str:
+        if computer.machine.is_on or (computer.is_virtual and not computer.host.can_start_guest):
             return ""
-        self._mark_appeared(computer)
-        self.cluster.call_in_loop(lambda: computer.command("on", MANUAL_SENDER, firmware_delay=0))
+        if computer.resumes_boot and computer.boot.is_seen:
+            computer.with_owner = computer.boot.is_owners
+        else:
+            computer.begin_boot_without_claim(self.cluster.seconds)
+        computer.was_shut_down = False
+        self.cluster.call_in_loop(lambda: computer.command("on", MANUAL_SENDER, firmware_delay=0, **behaviour))
         return "the person powers it on"
 
     def shut_down(self, computer: Computer) -> str:
@@ -204,16 +221,16 @@ class Household(Homelab):
     def reboot(self, computer: Computer) -> str:
         if not computer.is_up or computer.has_power_off:
             return ""
-        seconds = self._rng.choice((20, 60, 60, 1200))
-        self._mark_appeared(computer, after=seconds)
+        seconds, judge, boot = self._rng.choice((20, 60, 60, 1200)), self.judges[computer.name], computer.boot
+        if seconds <= _SHORT_REBOOT_SECONDS and boot.is_seen and judge.is_serving():
+            kept_since = self.cluster.seconds + seconds if boot.kept_since > -math.inf else -math.inf
+            computer.boot = replace(boot, kept_since=kept_since, is_reboot_under_claim=True, is_seen=False)
+        else:
+            computer.begin_boot_without_claim(self.cluster.seconds + seconds)
         now = self.cluster.time.now()
-        self.hidden.append((computer.name, now, now + timedelta(seconds=seconds)))
+        self._hidden.append((computer.name, now, now + timedelta(seconds=seconds)))
         self.cluster.call_in_loop(lambda: computer.reboot(seconds))
         return f"the person reboots it, which takes {seconds} s"
-
-    def _mark_appeared(self, computer: Computer, after: float = 0) -> None:
-        computer.appeared_at = self.cluster.seconds + after
-        computer.with_owner = "killIfCommands" in computer.slot
 
     def log_in(self, computer: Computer) -> str:
         if computer.logged_in or not computer.is_up:
@@ -252,8 +269,11 @@ class Household(Homelab):
     def plug_in(self, computer: Computer) -> str:
         if computer.plugged_in:
             return ""
-        if computer.machine.is_on:  # From the cluster, this looks like the end of a suspend.
-            self._mark_appeared(computer)
+        # A node keeps its boot ID. But the cluster cannot know when a boot began that it has not seen yet.
+        now, boot = self.cluster.seconds, computer.boot
+        is_expected = 0 <= now - boot.woken_at < self.cluster.settings.boot_budget - _SHORT_REBOOT_SECONDS
+        if computer.machine.is_on and (computer.is_standalone or not (boot.is_seen or is_expected)):
+            computer.begin_boot_without_claim(max(now, computer.appeared_at or now))
         self.cluster.call_in_loop(lambda: computer.set_cable(plugged_in=True))
         self._update_visibility(computer)
         return "its network is plugged in"
@@ -262,7 +282,7 @@ class Household(Homelab):
         if not computer.is_visible:
             self._hidden_since.setdefault(computer.name, self.cluster.time.now())
         elif since := self._hidden_since.pop(computer.name, None):
-            self.hidden.append((computer.name, since, self.cluster.time.now()))
+            self._hidden.append((computer.name, since, self.cluster.time.now()))
 
     # With the CLI
 
@@ -307,7 +327,7 @@ class Household(Homelab):
             computer.adopted = computer.untested = False
         self.counts["unclaims during a script"] += bool(computer.scripts)
         if flags:
-            computer.kept_off_until = math.inf
+            computer.set_off(math.inf)
             computer.forced_until = math.inf if computer.machine.is_on else -math.inf
         return self._last_command
 
@@ -319,7 +339,7 @@ class Household(Homelab):
         assert self._cli("keep-off", computer, *_for(seconds))
         computer.clear_setting(self.cluster.seconds)
         # The command rounds the end down to a whole second. One more microsecond covers floating-point errors.
-        computer.kept_off_until = self.cluster.seconds + seconds - (self.cluster.time.now().microsecond + 1) / 1e6
+        computer.set_off(self.cluster.seconds + seconds - (self.cluster.time.now().microsecond + 1) / 1e6)
         return self._last_command
 
     def undo_keep_off(self, computer: Computer) -> str:
@@ -339,7 +359,8 @@ class Household(Homelab):
         if not (computer.reclaimed or computer.with_owner) or not self._cli("return", computer):
             return ""
         computer.reclaimed = False
-        computer.with_owner &= self.cluster.seconds < (computer.appeared_at or 0)  # A later boot is the owner's again.
+        if computer.boot.is_seen:  # Otherwise the user may have returned the previous boot.
+            computer.with_owner = computer.boot.is_owners = False
         computer.claimed_until = 0
         return self._last_command
 
@@ -484,6 +505,13 @@ class Household(Homelab):
     def lose_shutdown_results(self, computer: Computer) -> str:
         return self._set_fault(computer, Fault.LOST, Fault.LATE)
 
+    def ignore_shutdowns(self, computer: Computer) -> str:
+        return self._set_fault(computer, Fault.IGNORED)
+
+    def toggle_reboots(self, computer: Computer) -> str:
+        computer.reboots, computer.was_shut_down = not computer.reboots, False
+        return f"it will {'boot again' if computer.reboots else 'stay off'} after each shutdown"
+
     def _set_fault(self, computer: Computer, *faults: Fault) -> str:
         if computer.fault:
             return ""
@@ -501,9 +529,16 @@ class Household(Homelab):
     def cut_power(self, computer: Computer) -> str:
         if "ups" not in computer.pool or self.mains_since == math.inf:
             return ""
-        self.mains_since = math.inf
+        self.battery_since, self.mains_since = self.cluster.seconds, math.inf
         self.cluster.ups.report(BATTERY)
         return "the UPS is on battery"
+
+    def cut_power_during_use(self, computer: Computer) -> str:
+        if not computer.is_up or not self.act(Household.cut_power, computer):
+            return ""
+        self.act(Household.log_in, computer)
+        self.run(720)
+        return "the power cut has lasted 12 minutes"
 
     def restore_power(self, _: Computer) -> str:
         if self.mains_since != math.inf:

@@ -12,9 +12,12 @@ from virtual.combinations.household.standalone import StandaloneHousehold
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from virtual.combinations.household.computer import Computer
     from virtual.runner import FaultyCluster
 
 _ACTION_COUNT: Final = 22
+_POWER_OFF_SECONDS: Final = 1200
+"""For the activity check, the drain and the slowest shutdown."""
 _PAUSES: Final = (2, 15, 45, 150, 150, 400, 800)
 _USUAL: Final = {
     Household.press_button: 6,
@@ -47,6 +50,12 @@ _OCCASIONAL: Final = {
     Household.crash_operator_soon: 2,
 }
 """Each seed uses about half of these. Otherwise something would forbid pods most of the time."""
+_HARD_SHUTDOWNS: Final = {
+    Household.ignore_shutdowns: 2,
+    Household.toggle_reboots: 1,
+    Household.cut_power_during_use: 3,
+}
+"""More occasional actions. Regression tests leave these out to replay the seeds that were found without them."""
 _UNDO: Final = {
     Household.log_out: 2,
     Household.stop_long_command: 1,
@@ -74,6 +83,8 @@ _STANDALONE_UNDO: Final = {
 _OUTCOMES: Final = (
     "take-backs",
     "refusals",
+    "ignored shutdowns",
+    "boots by itself",
     "answers in use",
     "overrides of use",
     "killed startup Jobs",
@@ -96,7 +107,7 @@ class HouseholdScenario:
                 _UNDO | _STANDALONE_UNDO,
             )
         self.household = household_type(cluster, random.Random(f"household {seed}"))
-        actions = [action.__name__ for action in self._usual | _OCCASIONAL | self._undo]
+        actions = [action.__name__ for action in self._usual | _OCCASIONAL | _HARD_SHUTDOWNS | self._undo]
         self.household.counts.update(dict.fromkeys((*actions, *_OUTCOMES), 0))
         self._cluster = cluster
         self._example = example
@@ -110,7 +121,7 @@ class HouseholdScenario:
         """Perform the actions and wind down. A violation ends the actions, which keeps the timeline short."""
         household, rng = self.household, self._rng
         weights = self._usual | self._undo
-        weights |= {action: weight for action, weight in _OCCASIONAL.items() if rng.random() < 0.5}
+        weights |= {action: weight for action, weight in (_OCCASIONAL | _HARD_SHUTDOWNS).items() if rng.random() < 0.5}
         actions = [action for action, weight in weights.items() for _ in range(weight)]
         with Network(household).installed():
             household.apply_example(self._example)
@@ -119,7 +130,7 @@ class HouseholdScenario:
                     pass  # Most actions are possible only in some states.
                 self._pause()
                 if self.violations:
-                    break
+                    return
             self._wind_down()
 
     def _pause(self) -> None:
@@ -134,7 +145,7 @@ class HouseholdScenario:
         return [(self.household.judges[each.name].accepts_pods, *each.drivers) for each in self.household.machines]
 
     def _wind_down(self) -> None:
-        """Undo, return and repair everything, and check the machines an hour after the last action."""
+        """Undo, return and repair everything except the reboots, and check the machines an hour later."""
         household, cluster = self.household, self._cluster
         household.note("the person undoes everything")
         for computer in household.machines:
@@ -146,12 +157,19 @@ class HouseholdScenario:
             "wakeOnDemand" in each.pool and not each.ordered_off for each in household.machines
         ):
             undo = [action for action in undo if action not in {Household.delete_workloads, Household.delete_pdb}]
-        # A slow reboot is an action that lasts until the machine is back.
-        end = max(cluster.seconds, *(each.appeared_at or 0 for each in household.machines)) + 3600
-        while cluster.seconds < end:
+        end = cluster.seconds + 3600
+        limit = end + 4 * 3600  # For a machine that cycles without end.
+        while cluster.seconds < min(limit, max(end, *map(self._settles_at, household.machines))):
             # An owner can return a machine only after its claim has ended and it has been reclaimed.
             if sum(household.act(action, computer) for computer in household.machines for action in undo):
-                end = max(end, cluster.seconds + 3600)
+                end = cluster.seconds + 3600
             household.run(300)
+            if self.violations:
+                return
         for judge in household.judges.values():
             judge.check_end()
+
+    def _settles_at(self, computer: Computer) -> float:
+        """Return the time an hour after the machine's last boot, or after the shutdown that follows its `keepFor`."""
+        has_expired = computer.machine.is_on and computer.kept_until <= self._cluster.seconds
+        return max((computer.appeared_at or 0) + 3600, computer.kept_until + _POWER_OFF_SECONDS if has_expired else 0)

@@ -1,4 +1,4 @@
-"""Adds standalone machines, the pods that need them and their guests to the household."""
+"""Adds standalone machines, the pods that need them and their dependents to the household."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from homelab_autoscaler.runtime import MergePatch
 from virtual.cluster import NAMESPACE
 from virtual.combinations.household.computer import ProbeFault
 from virtual.combinations.household.person import Household, read_example
-from virtual.combinations.household.standalone_judge import GuestJudge, StandaloneJudge
+from virtual.combinations.household.standalone_judge import DependentJudge, StandaloneJudge
 from virtual.combinations.opt_in import HOSTNAME
 from virtual.ups import UPS_SPEC
 
@@ -32,17 +32,24 @@ class StandaloneHousehold(Household):
     """The household of an example that has a standalone machine."""
 
     def _create_pools(self, bodies: list[JsonObject]) -> None:
-        """Sometimes remove `wakeOnDemand`, add a UPS, or add a node that is powered off between the backups."""
+        """Sometimes remove `wakeOnDemand`, add a UPS, or add a backup node that may depend on the machine."""
         if self._rng.random() < 0.2:
             del bodies[0]["spec"]["wakeOnDemand"]
             self.note(f"pool {bodies[0]['metadata']['name']} has no wakeOnDemand")
         if not any("kubernetesNodeName" in body["spec"] for body in bodies) and self._rng.random() < 0.5:
-            bodies += read_example("backup")
+            self._add_backup_node(bodies)
         if self._rng.random() < 0.4:
             for pool in (body["spec"] for body in bodies if body["kind"] == "Group"):
                 pool["ups"] = _UPS
         self.cluster.add_machine(_ALWAYS_ON, on=True, group="none", create_slot=False, boot_seconds=1)
         super()._create_pools(sorted(bodies, key=lambda body: "dependsOn" in body["spec"]))
+
+    def _add_backup_node(self, bodies: list[JsonObject]) -> None:
+        host = bodies[-1]["metadata"]["name"]
+        bodies += read_example("backup")
+        if self._rng.random() < 0.5:
+            bodies[-1]["spec"]["dependsOn"] = [host]
+            self.note(f"{bodies[-1]['metadata']['name']} depends on {host}")
 
     def _connect(self, computer: Computer) -> Judge:
         if computer.is_standalone:
@@ -54,8 +61,8 @@ class StandaloneHousehold(Household):
         for host in self.machines:
             if host.name in computer.slot.get("dependsOn", ()):
                 computer.host = host
-                host.guests.append(computer)
-                return GuestJudge(self, computer)
+                host.dependents.append(computer)
+                return DependentJudge(self, computer)
         return super()._connect(computer)
 
     def _stop_guests(self, host: Computer, _: Machine) -> None:
@@ -77,7 +84,7 @@ class StandaloneHousehold(Household):
     def _answer_check(self, computer: Computer, command: str) -> str | None:
         answer = super()._answer_check(computer, command)
         has_guest = computer.foreign_guest_since is not None or any(guest.machine.is_on for guest in computer.guests)
-        return "in use: a guest is running" if answer == "idle" and has_guest else answer
+        return "in use: guest 101 is running" if has_guest and not computer.check_failed else answer
 
     def _pod_template(self, kind: str, computer: Computer, **pod: Any) -> tuple[str, JsonObject]:
         """A pod for a standalone machine runs on any node. It mounts a share, or has the annotation."""
@@ -113,7 +120,7 @@ class StandaloneHousehold(Household):
         return "" if seconds == math.inf else "its sleep timer is removed"
 
     def start_foreign_guest(self, computer: Computer) -> str:
-        if not computer.guests or not computer.can_start_guest or computer.foreign_guest_since is not None:
+        if not computer.is_standalone or not computer.can_start_guest or computer.foreign_guest_since is not None:
             return ""
         computer.foreign_guest_since = self.cluster.seconds
         return "the person starts a guest that has no slot"
@@ -132,7 +139,7 @@ class StandaloneHousehold(Household):
         if not computer.probe_fault:
             return ""
         if computer.machine.is_on and not computer.is_visible:  # From the cluster, this looks like a boot.
-            self._mark_appeared(computer)
+            computer.begin_boot_without_claim(self.cluster.seconds)
         self._set_probe_fault(computer, None)
         return "its probe is repaired"
 

@@ -1,11 +1,12 @@
-"""Checks the household's rules for standalone machines and their guests, with the same inputs as `judge`."""
+"""Checks the household's rules for standalone machines and their dependents, with the same inputs as `judge`."""
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery import objects
+from virtual.combinations.household.computer import Fault
 from virtual.combinations.household.judge import REACTION_SECONDS, Judge
 
 if TYPE_CHECKING:
@@ -13,37 +14,26 @@ if TYPE_CHECKING:
     from virtual.combinations.household.computer import Computer
     from virtual.combinations.household.person import Household
 
-_BACKOFF_SECONDS: Final = 2700
-"""How long a fault may delay the next shutdown of a guest."""
 
-
-class GuestJudge(Judge):
-    """Checks a node that runs on a host."""
-
-    _disturbed_at = -math.inf
-
-    def sample(self) -> None:
-        super().sample()
-        if self._has_fault():
-            self._disturbed_at = self._cluster.seconds
+class DependentJudge(Judge):
+    """Checks a node that depends on a host."""
 
     def must_wake(self) -> bool:
         """The host's judge checks that the host comes up first."""
         host = self._computer.host
         return super().must_wake() and host.can_start_guest and not self._household.judges[host.name].is_forbidden()
 
-    def _may_be_powering_off(self) -> bool:
-        # Proxmox may act on a command at any later time. Only another shutdown ends that, and it needs the host.
-        cannot_retry = self._cluster.seconds < self._disturbed_at + _BACKOFF_SECONDS
-        return super()._may_be_powering_off() or (self._computer.unproven_at is not None and cannot_retry)
-
 
 class StandaloneJudge(Judge):
     """Checks a machine that is not a node."""
 
+    _seen_seconds = 75
+    """The probe of a machine that is off runs once a minute."""
+
     def __init__(self, household: Household, computer: Computer) -> None:
         super().__init__(household, computer)
         self._mounted_since: dict[str, float] = {}
+        self._check_blocked_at = -math.inf
 
     @property
     def accepts_pods(self) -> bool:
@@ -51,27 +41,41 @@ class StandaloneJudge(Judge):
         return self._computer.is_reachable
 
     def sample(self) -> None:
+        computer = self._computer
+        has_guest = computer.foreign_guest_since is not None and computer.slot["activityCheck"]
+        can_answer = computer.slot["activityCheck"] and computer.plugged_in and computer.fault is not Fault.CHECK
+        if has_guest or (computer.dependents and not can_answer):
+            self._check_blocked_at = self._cluster.seconds
         super().sample()
         self._wanted_since = {name: since for name, since in self._wanted_since.items() if name in self.requests()}
         self._wanted_at_power_off &= self._wanted_since.keys()
         self._mounted_since = {name: self._mounted_since.get(name, self._cluster.seconds) for name in self._mounts()}
 
+    def _may_stay_on(self) -> bool:
+        computer = self._computer
+        awaits_check = self._cluster.seconds <= self._check_blocked_at + self._cluster.settings.activity_interval
+        nodes = (each for each in self._household.machines if each is not computer and not each.reclaimed)
+        clients = (each for each in nodes if each.workloads.keys() & computer.workloads.keys())
+        is_needed = any(each.machine.is_on for each in (*computer.dependents, *clients))
+        return awaits_check or is_needed or super()._may_stay_on()
+
     def _derived_requests(self) -> set[str]:
-        return super()._derived_requests() | {name for name, judge in self._guest_judges().items() if judge.is_wanted()}
+        wanted = {name for name, judge in self._dependent_judges().items() if judge.is_wanted()}
+        return super()._derived_requests() | wanted
 
     def must_wake(self) -> bool:
-        """A guest that is excused after failed boots does not need its host."""
-        guests = self._guest_judges().items()
-        excused = {name for name, judge in guests if judge.boots.is_exhausted(self._cluster.seconds)}
+        """A dependent that is excused after failed boots does not need its host."""
+        dependents = self._dependent_judges().items()
+        excused = {name for name, judge in dependents if judge.boots.is_exhausted(self._cluster.seconds)}
         return super().must_wake() and bool(self.requests() - excused)
 
     def has_reason_to_wake(self) -> bool:
         # A guest that has just lost its host still looks like a running dependent.
-        has_guest = any(judge.has_reason_to_wake() or judge.has_ready_node for judge in self._guest_judges().values())
-        return super().has_reason_to_wake() or (has_guest and self._cluster.seconds >= self._computer.kept_off_until)
+        is_needed = any(each.has_reason_to_wake() or each.has_ready_node for each in self._dependent_judges().values())
+        return super().has_reason_to_wake() or (is_needed and self._cluster.seconds >= self._computer.kept_off_until)
 
-    def _guest_judges(self) -> dict[str, Judge]:
-        return {guest.name: self._household.judges[guest.name] for guest in self._computer.guests}
+    def _dependent_judges(self) -> dict[str, Judge]:
+        return {each.name: self._household.judges[each.name] for each in self._computer.dependents}
 
     def check_power_off_command(self) -> None:
         """Check rules 4, 5 and 6."""
@@ -80,12 +84,17 @@ class StandaloneJudge(Judge):
         is_ordered = computer.ordered_off or computer.under_test or self._began_before(computer.kept_off_until)
         if not computer.slot["activityCheck"] and not (is_ordered or self._has_power_cut()):
             self._report("rule 4", "got a power-off command although nothing can tell whether it is in use")
+        # A machine without dependents waits for a guest only if its check can report that guest.
+        has_answer = computer.slot["activityCheck"] and not (computer.check_failed and self._is_forced())
         started = [
-            computer.foreign_guest_since,
+            computer.foreign_guest_since if computer.dependents or has_answer else None,
             *(each.appeared_at or 0 for each in computer.guests if each.machine.is_on),
         ]
-        if any(at is not None and at < limit for at in started):
-            self._report("rule 5", "got a power-off command while a guest was running")
+        # The cluster sees a dependent that is not a guest only while it responds.
+        responding_since = min((each.reachable_since for each in self._dependent_judges().values()), default=math.inf)
+        has_dependent = responding_since < computer.drivers["off"] - REACTION_SECONDS
+        if has_dependent or any(at is not None and at < limit for at in started):
+            self._report("rule 5", "got a power-off command while a guest or a dependent was running")
         for name, node in self._mounts().items():
             # A power cut waits only for the nodes that it powers off.
             is_shed = node is not None and not (node.reclaimed or node.untested or node.has_fault)
@@ -103,7 +112,7 @@ class StandaloneJudge(Judge):
         computer = self._computer
         has_shutdown = computer.slot["power"].keys() != {"startup"}
         is_left_on = not (has_shutdown and computer.slot["activityCheck"])
-        return is_left_on or any(guest.machine.is_on for guest in computer.guests) or super()._has_reason_to_be_on()
+        return is_left_on or any(each.machine.is_on for each in computer.dependents) or super()._has_reason_to_be_on()
 
     def _is_request(self, pod: JsonObject) -> bool:
         """Return whether the pod is on a node that can reach the machine."""
