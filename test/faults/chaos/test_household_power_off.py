@@ -1,0 +1,143 @@
+"""Short scenarios for the household's rules about owners, power cuts and shutdowns that do not work."""
+
+import random
+from contextlib import ExitStack
+
+import pytest
+from virtual.combinations.household.network import Network
+from virtual.combinations.household.standalone import StandaloneHousehold as Home
+from virtual.combinations.run import run_household
+from virtual.runner import FaultyCluster
+
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
+
+
+class UsualChoices(random.Random):
+    """Gives each machine an activity check, a UPS and a quick shutdown. A backup node depends on the NAS."""
+
+    def random(self):
+        return 0.3
+
+    def choice(self, seq):
+        return seq[0]
+
+
+@pytest.fixture
+def create_household(monkeypatch):
+    with ExitStack() as stack:
+
+        def create(example, *, has_backup_node=False):
+            if not has_backup_node:
+                monkeypatch.setattr(Home, "_add_backup_node", lambda *_: None)
+            cluster = stack.enter_context(FaultyCluster(None, 0, armed=False))
+            household = Home(cluster, UsualChoices())
+            stack.enter_context(Network(household).installed())
+            household.apply_example(example)
+            return household
+
+        yield create
+
+
+def act(household, action, computer, then_wait):
+    assert household.act(action, computer)
+    household.run(then_wait)
+
+
+def violations(household):
+    return [text for judge in household.judges.values() for _, text in judge.violations.values()]
+
+
+def commands(household, computer):
+    return household.cluster.commands(computer.name)
+
+
+@pytest.fixture
+def idle_gaming_pc(create_household):
+    """Return a household whose PC a pod has woken. The pod has just been deleted."""
+    household = create_household("gaming-pc")
+    (pc,) = household.machines
+    act(household, Home.force_unclaim, pc, 120)
+    assert not pc.machine.is_on
+    act(household, Home.undo_keep_off, pc, 0)
+    act(household, Home.deploy, pc, 120)
+    act(household, Home.delete_workloads, pc, 30)
+    return household
+
+
+@pytest.mark.parametrize("seconds", [180, 900])
+def test_idle_pc_powers_off_after_its_cable_is_plugged_in_again(idle_gaming_pc, seconds):
+    household, (pc,) = idle_gaming_pc, idle_gaming_pc.machines
+    household.run(450)
+    act(household, Home.unplug, pc, seconds)
+    act(household, Home.plug_in, pc, 1200)
+    assert not violations(household)
+    assert not pc.machine.is_on
+
+
+def test_pod_runs_on_a_pc_that_it_wakes_a_minute_after_the_owners_shutdown(idle_gaming_pc):
+    household, (pc,) = idle_gaming_pc, idle_gaming_pc.machines
+    act(household, Home.shut_down, pc, 60)
+    act(household, Home.deploy, pc, 300)
+    assert household.judges[pc.name].accepts_pods
+    act(household, Home.delete_workloads, pc, 900)
+    assert not violations(household)
+    assert not pc.machine.is_on
+
+
+def test_nas_in_use_powers_off_after_its_dependent_in_a_power_cut(create_household):
+    household = create_household("nas", has_backup_node=True)
+    nas, worker = household.machines
+    act(household, Home.deploy, worker, 30)
+    act(household, Home.log_in, nas, 30)
+    act(household, Home.cut_power, nas, 30 + 300)
+    were_on = [each.name for each in household.machines if each.machine.is_on]
+    household.run(600)
+    assert not violations(household)
+    assert not were_on
+
+
+def test_hypervisor_stays_on_in_a_power_cut_under_a_guest_that_has_no_slot(create_household, monkeypatch):
+    create_pools = Home._create_pools
+    monkeypatch.setattr(Home, "_create_pools", lambda self, bodies: create_pools(self, bodies[:2]))
+    household = create_household("hypervisor")
+    (host,) = household.machines
+    act(household, Home.start_foreign_guest, host, 30)
+    act(household, Home.cut_power, host, 600)
+    assert not violations(household)
+    assert host.is_up
+
+
+@pytest.mark.parametrize("example", ["nas", "hypervisor"], ids=["standalone", "node"])
+def test_machine_that_boots_after_each_shutdown_gets_only_two(create_household, example):
+    household = create_household(example)
+    computer = household.machines[-1]
+    act(household, Home.toggle_reboots, computer, 0)
+    act(household, Home.unclaim, computer, 2 * 3600)
+    assert not violations(household)
+    assert commands(household, computer).count("off") == 2
+
+
+@pytest.mark.parametrize("fault", [Home.ignore_shutdowns, Home.lose_shutdown_results])
+@pytest.mark.parametrize("example", ["backup", "hypervisor"], ids=["SSH", "Proxmox"])
+def test_node_that_ignores_its_shutdown_accepts_a_waiting_pod(create_household, example, fault):
+    household = create_household(example)
+    node = household.machines[-1]
+    act(household, fault, node, 0)
+    act(household, Home.unclaim, node, 60)
+    assert commands(household, node) == ["off"]
+    act(household, Home.deploy, node, 1230)
+    assert not violations(household)
+    assert household.judges[node.name].accepts_pods
+
+
+@pytest.mark.parametrize(
+    ("example", "seed"),
+    [
+        pytest.param("gaming-pc", 262, id="a PC that reboots after its owner has returned it"),
+        pytest.param("nas", 6025, id="a power cut while a NAS without dependents runs a guest"),
+        pytest.param("hypervisor", 6028, id="a power cut while a person is logged in to a host"),
+    ],
+)
+def test_household_with_hard_shutdowns_keeps_every_rule(example, seed):
+    result = run_household(seed, [example])
+    assert not result.violations, result.timeline
