@@ -16,8 +16,6 @@ if TYPE_CHECKING:
     from virtual.runner import FaultyCluster
 
 _ACTION_COUNT: Final = 22
-_POWER_OFF_SECONDS: Final = 1200
-"""For the activity check, the drain and the slowest shutdown."""
 _PAUSES: Final = (2, 15, 45, 150, 150, 400, 800)
 _USUAL: Final = {
     Household.press_button: 6,
@@ -170,6 +168,6 @@ class HouseholdScenario:
             judge.check_end()
 
     def _settles_at(self, computer: Computer) -> float:
-        """Return the time an hour after the machine's last boot, or after the shutdown that follows its `keepFor`."""
-        has_expired = computer.machine.is_on and computer.kept_until <= self._cluster.seconds
-        return max((computer.appeared_at or 0) + 3600, computer.kept_until + _POWER_OFF_SECONDS if has_expired else 0)
+        """Return the time an hour after the machine's last boot, or after its `keepFor` if that has ended."""
+        kept_until = computer.kept_until if computer.kept_until <= self._cluster.seconds else 0
+        return max(computer.appeared_at or 0, kept_until) + 3600
