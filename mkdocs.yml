@@ -57,6 +57,7 @@ nav:
   - Concepts:
       - concepts/index.md
       - concepts/machine-status.md
+      - concepts/power-off.md
       - concepts/removing-power.md
   - Guides:
       - Power drivers:

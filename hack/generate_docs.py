@@ -16,12 +16,13 @@ from reference_pages.api_reference import api_page
 from reference_pages.decision_tables import decision_table_page, schedule_table_page
 from reference_pages.metrics import metrics_page
 from reference_pages.settings import settings_page
-from reference_pages.state_machine import state_machine_page
+from reference_pages.state_machine import power_off_page, state_machine_page
 
 
 def rendered() -> dict[str, str]:
     """Return the content of each generated page, by file name."""
     return {
+        "concepts/power-off.md": power_off_page(),
         "design/decision-rules.md": decision_table_page(),
         "design/schedule-rules.md": schedule_table_page(),
         "design/state-machine.md": state_machine_page(),

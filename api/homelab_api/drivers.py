@@ -129,7 +129,7 @@ class SshCheck(SshLogin):
     user: Annotated[str, Bounds(min_length=1, max_length=64)] = CHECK_USER
     """User to log in as."""
     command: Annotated[str, Bounds(max_length=4096)] = ""
-    """Command that prints `idle` or `in use: REASON`. Defaults to the script that `init` installs."""
+    """Command that prints `idle`, `in use: REASON` or `guest: REASON`. Defaults to the script that `init` installs."""
     allow_shared_user: bool = False
     """Allow the user of the shutdown. First make sure that sshd has no `ForceCommand` for that user."""
 

@@ -23,6 +23,7 @@ FIELD_DIGESTS: Final = (
     "bf61977eeda177fd",  # 14
     "116debb3146c43f2",  # 15
     "8b2bfe386270808e",  # 16
+    "110e66671d3f2da6",  # 17
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)

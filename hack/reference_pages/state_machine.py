@@ -1,8 +1,7 @@
-"""Renders the diagram and tables on the state machine page."""
+"""Renders the diagram and tables on the state machine page, and the table on the power-off page."""
 
 from __future__ import annotations
 
-import inspect
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle import fsm
@@ -11,23 +10,33 @@ from reference_pages import DOCS, GENERATED_NOTE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
+    from pathlib import Path
 
 
 STATE_MACHINE_PAGE = DOCS / "design" / "state-machine.md"
+POWER_OFF_PAGE = DOCS / "concepts" / "power-off.md"
 
 
 def state_machine_page() -> str:
     """Return the state machine page. Only the sections between its start and end markers are generated."""
-    sections = {
-        "diagram": _state_diagram(),
-        "transitions": _transitions_table(),
-        "guards": _guards_table(),
-    }
-    page = STATE_MACHINE_PAGE.read_text(encoding="utf-8")
+    sections = {"diagram": _state_diagram(), "transitions": _transitions_table(), "guards": _guards_table()}
+    return _with_sections(STATE_MACHINE_PAGE, sections)
+
+
+def power_off_page() -> str:
+    """Return the page that tells users what delays a power-off. Only its table is generated."""
+    rows = (guard for guard in GUARDS if guard.operations != STARTUP and not guard.is_internal)
+    lines = (f"| {guard.situation} | {guard.ordinary.value} | {guard.forced.value} |" for guard in rows)
+    table = "\n".join(["| Situation | Ordinary shutdown | Forced shutdown |", "|---|---|---|", *lines])
+    return _with_sections(POWER_OFF_PAGE, {"table": table})
+
+
+def _with_sections(path: Path, sections: dict[str, str]) -> str:
+    page = path.read_text(encoding="utf-8")
     for name, text in sections.items():
         start, end = f"<!-- {name}:start -->", f"<!-- {name}:end -->"
         if start not in page or end not in page:
-            raise ValueError(f"{STATE_MACHINE_PAGE.name} has no place for a generated section: add {start} and {end}")
+            raise ValueError(f"{path.name} has no place for a generated section: add {start} and {end}")
         page = f"{page.partition(start)[0]}{start}\n{GENERATED_NOTE}\n\n{text}\n\n{end}{page.partition(end)[2]}"
     return page
 
@@ -57,15 +66,10 @@ def _function_names(functions: Iterable[Callable[..., object]]) -> str:
 
 
 def _guards_table() -> str:
-    lines = ["| Guard | Blocks | Purpose | Stops an unsuspended Job | While shed | Alternative |", "|---" * 6 + "|"]
+    lines = ["| Guard | Blocks | Situation | Stops an unsuspended Job |", "|---" * 4 + "|"]
     for guard in GUARDS:
-        cells = (
-            f"`{guard.check.__name__}`",
-            {STARTUP: "startup", SHUTDOWN: "shutdown", BOTH: "both"}[guard.operations],
-            (inspect.getdoc(guard.check) or "").splitlines()[0],
-            "yes" if guard.stops_unsuspended_job else "no",
-            guard.when_shed.value,
-            f"`{guard.alternative.name.lower()}`" if guard.alternative else "none",
-        )
-        lines.append(f"| {' | '.join(cells)} |")
+        if guard.check is not None:
+            blocks = {STARTUP: "startup", SHUTDOWN: "shutdown", BOTH: "both"}[guard.operations]
+            stops = "yes" if guard.stops_unsuspended_job else "no"
+            lines.append(f"| `{guard.check.__name__}` | {blocks} | {guard.situation} | {stops} |")
     return "\n".join(lines)

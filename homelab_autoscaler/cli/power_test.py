@@ -35,7 +35,7 @@ from homelab_autoscaler.doctor.power_cycle import (
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
 from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
 from homelab_autoscaler.lifecycle.power_status.probes import NO_LOAD_PROBE_PREFIX, NO_LOGINS_PROBE_PREFIX
-from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.power.result import USE_ANSWERS, Activity
 from homelab_autoscaler.runtime import MergePatch, get_or_none
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
@@ -192,9 +192,9 @@ class PowerCycleRunner:
         """Return what uses the machine, or "" if it is idle. Raise CommandError if its activity check fails."""
         name = self._slot.name
         result = probe_devices(self._client, self._clock, [self._slot], request_prefix=request_prefix)[name]
-        if result.activity not in {Activity.IDLE, Activity.IN_USE}:
+        if result.activity not in {Activity.IDLE, *USE_ANSWERS}:
             raise CommandError(f"the test of {name} was not started. Its activity check failed: {result.message}")
-        return result.message if result.activity is Activity.IN_USE else ""
+        return result.message if result.activity in USE_ANSWERS else ""
 
     def _blocking_reason(self, slot_state: AvailabilityInput) -> str:
         """Return the first reason why the machine cannot be tested now, or "" if there is none."""

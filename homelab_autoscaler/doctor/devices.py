@@ -16,7 +16,7 @@ from homelab_autoscaler.lifecycle.jobs.command import driver_steps, meter_ids, w
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
 from homelab_autoscaler.phase.observation import observe_probe
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.power.result import USE_ANSWERS, Activity
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
 from homelab_autoscaler.slot.machine_addresses import hosts_of_node, parse_ip
 from homelab_autoscaler.slot.power_test import has_passed_test
@@ -98,7 +98,7 @@ def check_activity(state: DoctorState) -> Iterator[Finding]:
     """Report the answers of activity checks, and the machines that need a check but have none."""
     check = DoctorCheck.ACTIVITY
     for slot, result in state.activity_probes:
-        if result.activity in {Activity.IDLE, Activity.IN_USE}:
+        if result.activity in {Activity.IDLE, *USE_ANSWERS}:
             answer = "idle" if result.activity is Activity.IDLE else f"in use: {result.message}"
             yield check.passed(f"The machine is {answer}.", state.name_of(slot))
         elif result.activity is Activity.MEASURING:

@@ -19,7 +19,7 @@ from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 from homelab_autoscaler.slot.requests import Off, StoredRequests, find_keep_off
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.pool import PoolReporter
-from homelab_autoscaler.views.requests import request_reports
+from homelab_autoscaler.views.requests import delay_lines, request_reports
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.machine import MachineObjects
-    from homelab_autoscaler.views.models import GroupReport, MachineReport, RequestReport
+    from homelab_autoscaler.views.models import GroupReport, Line, MachineReport, RequestReport
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 WATCHED_KINDS: Final = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine)
@@ -56,6 +56,7 @@ class HomeAssistantDevice:
         switches: The position of each switch that the device has.
         keep_off_hours: For how many more hours the machine is kept off, rounded up. None if there is no end.
         requests: All requests for a machine, including those that are overruled.
+        delays: What delays the machine's power-off.
     """
 
     target: Node | Group
@@ -63,6 +64,7 @@ class HomeAssistantDevice:
     switches: Mapping[Switch, bool]
     keep_off_hours: int | None = 0
     requests: Sequence[RequestReport] = ()
+    delays: Sequence[Line] = ()
 
     @property
     def id(self) -> str:
@@ -110,8 +112,9 @@ class DeviceReader:
             "power": report.energy.watts if report else None,
             "energy": self._highest_total(slot, report.energy.kwh_total if report else None),
         }
+        hours = _hours_left(keep_off, machine.at)
         return HomeAssistantDevice(
-            slot, sensors, self._offered(switches), _hours_left(keep_off, machine.at), request_reports(slot)
+            slot, sensors, self._offered(switches), hours, request_reports(slot), delay_lines(slot)
         )
 
     def _pool(self, group: Group, report: GroupReport, now: datetime) -> HomeAssistantDevice:

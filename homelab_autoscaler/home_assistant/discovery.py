@@ -67,7 +67,9 @@ _SENSORS: Final[dict[str, JsonObject]] = {
     "requests": {
         "name": "Requests",
         "icon": "mdi:format-list-bulleted",
-        "json_attributes_template": "{{ {'requests': value_json.request_list} | tojson }}",
+        "json_attributes_template": (
+            "{{ {'requests': value_json.request_list, 'power_off_delays': value_json.delay_list} | tojson }}"
+        ),
     },
     "power": {"name": "Power", "device_class": "power", "state_class": "measurement", "unit_of_measurement": "W"},
     "energy": {
@@ -152,6 +154,7 @@ def device_messages(
         "last_command": last_command or {"result": None, "at": None},
         _KEEP_OFF_HOURS: device.keep_off_hours,
         "request_list": [to_json(entry) for entry in device.requests],
+        "delay_list": [to_json(entry) for entry in device.delays],
     }
     return {topics.state(device.id): json.dumps(state), topics.config(device.id): json.dumps(_config(topics, device))}
 

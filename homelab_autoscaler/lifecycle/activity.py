@@ -1,8 +1,8 @@
 """Decides whether a slot's activity check keeps its machine on. See docs/design/activity.md.
 
-Three places wait for an idle answer: the idle release, the shutdown guards before the cordon, and the shutdown after
-its drain. Each reports a `Waiting` condition, for which `controllers/slot/activity.py` runs the check. The
-shutdown Job then asks once more. This module writes nothing.
+The idle release and the shutdown guards wait for an idle answer. Each reports a `Waiting` condition, for which
+`controllers/slot/activity.py` runs the check. The shutdown Job then asks once more. A forced shutdown asks only in its
+Job, until that finds a reason to wait. This module writes nothing.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.lifecycle.jobs.client import has_check_container, power_request_of
+from homelab_autoscaler.lifecycle.jobs.client import check_request_of
 from homelab_autoscaler.lifecycle.jobs.command import (
     build_power_command,
     check_request,
@@ -24,7 +24,7 @@ from homelab_autoscaler.lifecycle.jobs.command import (
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.power.activity import MEASURING_TEXT
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.power.result import FAILED_ANSWERS, USE_ANSWERS, Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.power_test import find_active_test
@@ -53,55 +53,47 @@ SAMPLE_INTERVAL: Final = timedelta(minutes=5)
 
 
 def find_wait(
-    slot: Node,
-    now: datetime,
-    max_age: timedelta = MAX_ANSWER_AGE,
-    *,
-    heartbeat_lost: bool = False,
-    is_urgent: bool = False,
+    slot: Node, now: datetime, max_age: timedelta = MAX_ANSWER_AGE, *, heartbeat_lost: bool = False
 ) -> Condition | None:
-    """Return why the check keeps the machine on, or None. `CHECKING` means that a new answer is needed now."""
+    """Return why the check delays an ordinary power-off, or None. `CHECKING` means that a new answer is needed now."""
     if slot.spec.activity_check is None:
         return None
     record = ActivityRecord.read(slot)
-    mode = heartbeat_lost, _ignores_logins(slot, now), _skips_counters(slot, now, is_urgent=is_urgent)
+    mode = heartbeat_lost, _ignores_logins(slot, now), _skips_counters(slot, now)
     applies = (record.heartbeat_lost, record.ignored_logins, record.skipped_counters) == mode
     if record.answer is None or record.answered_at is None or not applies:
         return CHECKING
-    if record.answer is Activity.IN_USE:
-        return new_condition(SlotCondition.WAITING, True, IN_USE, f"in use: {record.message}")
     is_hung_or_off = record.answer is Activity.UNREACHABLE and heartbeat_lost and not record.recently_used
     if record.answer is not Activity.IDLE and not is_hung_or_off:
-        message = f"it may be in use, because its activity check failed: {record.message}"
-        failure = new_condition(SlotCondition.WAITING, True, UNKNOWN, message)
-        return MEASURING if record.answer is Activity.MEASURING else failure
-    if record.recently_used and not is_urgent and find_active_test(slot, now) is None:
+        return describe_answer(record)
+    if record.recently_used and find_active_test(slot, now) is None:
         return new_condition(SlotCondition.WAITING, True, IN_USE, _RECENTLY_USED)
     return None if now - record.answered_at <= max_age else CHECKING
 
 
+def describe_answer(record: ActivityRecord) -> Condition:
+    """Return the condition that reports an answer other than idle."""
+    if record.answer in USE_ANSWERS:
+        return new_condition(SlotCondition.WAITING, True, IN_USE, f"in use: {record.message}")
+    message = f"it may be in use, because its activity check failed: {record.message}"
+    failure = new_condition(SlotCondition.WAITING, True, UNKNOWN, message)
+    return MEASURING if record.answer is Activity.MEASURING else failure
+
+
+def runs_full_check(job: Job) -> bool:
+    """Return whether a shutdown Job stops for any use. The Job of a forced shutdown does not."""
+    check = check_request_of(job)
+    return check is not None and not check.is_forced
+
+
+def asks_for_guests(snapshot: SlotSnapshot) -> bool:
+    """Return whether a forced shutdown still runs the check, as it does on a standalone machine or a host."""
+    return snapshot.is_host or snapshot.slot.spec.probe is not None
+
+
 def find_shutdown_wait(snapshot: SlotSnapshot, max_age: timedelta = MAX_ANSWER_AGE) -> Condition | None:
     """Like `find_wait`, for a machine that no claim requests."""
-    if snapshot.slot.spec.activity_check is None or snapshot.overrides_use:
-        return None
-    is_down, is_urgent = bool(snapshot.heartbeat_lost), snapshot.is_shutdown_urgent
-    return find_wait(snapshot.slot, snapshot.now, max_age, heartbeat_lost=is_down, is_urgent=is_urgent)
-
-
-def find_job_wait(snapshot: SlotSnapshot, job: Job) -> Condition | None:
-    """Like `find_shutdown_wait`, but accept an old answer, because the Job asks again.
-
-    A Job that was created during an override does not ask, so it must stop when the override ends.
-    """
-    if not job.suspended and not runs_check(job) and current_check(snapshot) is not None:
-        return CHECKING
-    return find_shutdown_wait(snapshot, timedelta.max)
-
-
-def runs_check(job: Job) -> bool:
-    """Return whether a shutdown Job runs the activity check. A Job that was created during an override does not."""
-    request = power_request_of(job)
-    return has_check_container(job) or (request is not None and request.check is not None)
+    return find_wait(snapshot.slot, snapshot.now, max_age, heartbeat_lost=bool(snapshot.heartbeat_lost))
 
 
 def reported_wait(slot: Node) -> Condition | None:
@@ -116,19 +108,22 @@ def must_pods_leave(snapshot: SlotSnapshot, operator: SourceState) -> bool:
 
 def record_with_answer(snapshot: SlotSnapshot, job: Job, result: PowerResult, settings: Settings) -> ActivityRecord:
     """Return the slot's record with the answer of a Job that has ended."""
-    previous, request = snapshot.activity, power_request_of(job)
+    previous, check = snapshot.activity, check_request_of(job)
     at = min(job_ended_at(job) or snapshot.now, snapshot.now).replace(microsecond=0)
     record = replace(
         previous,
+        due_since=previous.due_since or at,  # A forced shutdown first asks in its Job.
         answer=result.activity or Activity.UNKNOWN,
         message=result.message,
         answered_at=at,
         job_uid=job.uid,
         heartbeat_lost=bool(snapshot.heartbeat_lost),
-        ignored_logins=bool(request and request.check and request.check.ignores_logins),
-        skipped_counters=bool(request and request.check and request.check.uses_counters is False),
+        ignored_logins=bool(check and check.ignores_logins),
+        skipped_counters=bool(check and check.uses_counters is False),
     )
-    if record.answer is Activity.IN_USE:
+    if record.answer not in FAILED_ANSWERS:
+        record = replace(record, has_guest=record.answer is Activity.GUEST)
+    if record.answer in USE_ANSWERS:
         return replace(record, recently_used=True, boot_id=snapshot.take_back.ready_boot_id[:MAX_TEXT_LENGTH])
     if record.answer is not Activity.IDLE or record.is_partial:
         return record
@@ -144,31 +139,32 @@ def check_interval(slot: Node, settings: Settings) -> float:
 
 
 def current_check(snapshot: SlotSnapshot) -> CheckRequest | None:
-    """Return the check as it applies now, or None if the slot has none or it is overridden."""
+    """Return the check as it applies now, or None if the slot has none or a forced shutdown skips it."""
     check = check_request(snapshot.slot)
-    if check is None or snapshot.overrides_use:
+    if check is None or (snapshot.is_forced_off and not asks_for_guests(snapshot)):
         return None
-    skips_counters = _skips_counters(snapshot.slot, snapshot.now, is_urgent=snapshot.is_shutdown_urgent)
+    skips_counters = snapshot.is_forced_off or _skips_counters(snapshot.slot, snapshot.now)
     return replace(
         check,
         uses_counters=check.uses_counters and not skips_counters,
         ignores_logins=_ignores_logins(snapshot.slot, snapshot.now),
         allows_unreachable=bool(snapshot.heartbeat_lost) and not (snapshot.activity.recently_used or snapshot.is_host),
+        is_host=snapshot.is_host,
+        is_forced=snapshot.is_forced_off,
     )
 
 
 def build_shutdown_command(snapshot: SlotSnapshot, image: str) -> PowerCommand:
-    """Return the slot's power-off command, with its check or its override."""
+    """Return the slot's power-off command, with its check."""
     command = build_power_command(snapshot.slot, PowerAction.OFF, image)
-    if (check := current_check(snapshot)) is not None:
-        return with_activity_check(command, check, image)
-    if command.request is None:
-        return command
-    return replace(command, request=replace(command.request, overrides_use=snapshot.overrides_use))
+    if command.request is not None:
+        command = replace(command, request=replace(command.request, overrides_use=snapshot.is_forced_off))
+    check = current_check(snapshot)
+    return with_activity_check(command, check, image) if check else command
 
 
-def _skips_counters(slot: Node, now: datetime, *, is_urgent: bool) -> bool:
-    return has_counters(slot) and (is_urgent or find_active_test(slot, now) is not None)
+def _skips_counters(slot: Node, now: datetime) -> bool:
+    return has_counters(slot) and find_active_test(slot, now) is not None
 
 
 def _ignores_logins(slot: Node, now: datetime) -> bool:

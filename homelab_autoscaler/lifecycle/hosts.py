@@ -22,8 +22,7 @@ from homelab_autoscaler.claim.sources import (
 )
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.requests import MachineRequest
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
-from homelab_autoscaler.slot.depends_on import HostRecord, describe_cycle, reported_host_problem
+from homelab_autoscaler.slot.depends_on import describe_cycle, reported_host_problem
 from homelab_autoscaler.slot.harmless_startup import can_wake_again
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.requests import why_unreadable
@@ -35,7 +34,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.requests import RequestInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.settings import Settings
 
 _RETRY_DELAY: Final = timedelta(minutes=1)
 """A host is unavailable for this long after a failed boot, so that pending pods try another machine first."""
@@ -91,47 +89,18 @@ def _stays_unusable(host: SlotSnapshot, inputs: RequestInput) -> bool:
     return claim.phase is ClaimPhase.READY or (is_overdue and bool(unusable_node_wait(host)))
 
 
-def find_running_dependent(host: SlotSnapshot, settings: Settings) -> str:
+def find_running_dependent(host: SlotSnapshot) -> str:
     """Return the name of a dependent that is on, starting or stopping, or "".
 
-    The host's activity check alone decides about a dependent whose state is unknown, or that a power cut cannot stop.
+    The host's activity check alone decides about a dependent whose state is unknown.
     """
-    is_shedding = shed_drain_timeout(host) is not None
-    for dependent in host.dependents:
-        if is_shedding and dependent.is_shed and not waits_in_power_cut(host, dependent, settings):
-            continue
-        if dependent.awaits_probe or uses_host(dependent):
-            return dependent.slot.name
-    return ""
+    return next((entry.slot.name for entry in host.dependents if entry.awaits_probe or uses_host(entry)), "")
 
 
 def uses_host(dependent: SlotSnapshot) -> bool:
     """Return whether the dependent is on, starting or stopping."""
     is_booting = any(claim.is_starting_up and claim.status.power_requested_at for claim in dependent.claims)
     return dependent.is_running or is_booting or bool(dependent.unfinished_jobs()) or dependent.may_be_stopping
-
-
-def find_deleted_dependent(host: SlotSnapshot) -> str:
-    """Return the name of a dependent that used the host when its slot was deleted, or ""."""
-    return next((name for name in HostRecord.read(host.slot).running if host.related(name) is None), "")
-
-
-def waits_in_power_cut(server: SlotSnapshot, client: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether a shed host or NAS still waits for a machine that uses it. The battery limits that wait."""
-    if server.group is None or client.group is None or client.group.spec.ups is None:
-        return False
-    cut, own, other = client.power_cut, server.group.status.ups, client.group.status.ups
-    if own is None or own.since is None or server.group.spec.ups is None:
-        return False
-    if cut is not None and not client.is_shed and client.group.spec.ups.nut == server.group.spec.ups.nut:
-        return True  # The client's pool sheds later, at the latest when their battery is low.
-    since = max(own.since, other.since) if client.is_shed and other and other.since else own.since
-    wait = timedelta(seconds=settings.retry_interval)  # Each pool reads its UPS at a different time.
-    # A shed machine that still has its claim after that is kept on by a guard.
-    is_kept_on = client.is_shed and (client.is_reclaimed or any(claim.wants_machine for claim in client.claims))
-    if cut is not None and not is_kept_on:
-        wait += 2 * cut.drain_timeout + timedelta(seconds=settings.power_off_wait)  # Pods, then volumes.
-    return abs(server.now - since) < wait
 
 
 def dependency_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
@@ -165,10 +134,8 @@ def _is_still_used(inputs: RequestInput) -> bool:
     host = inputs.snapshot
     if not host.is_running:
         return False
-    if find_running_dependent(host, inputs.settings):
+    if find_running_dependent(host):
         return True
-    if host.slot.spec.probe is not None and _stays_unusable(host, inputs):
-        return True  # The failed probe may be why the dependent's claim has ended.
     for dependent in host.dependents:
         needed = filter(None, (dependent.slot, *map(dependent.related_slot, dependent.slot.spec.depends_on)))
         if is_under_test(dependent.slot) or any(_has_just_failed(slot, host.now) for slot in needed):

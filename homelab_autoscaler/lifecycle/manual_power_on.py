@@ -6,9 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.power_on import current_record, keep_for, may_still_return
-from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.power_on_record import BootStage, PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
@@ -62,20 +60,6 @@ def powers_on_by_itself(snapshot: SlotSnapshot, record: PowerOnRecord, settings:
     if record.immediate_restarts < _IMMEDIATE_RESTART_LIMIT or keep_for(snapshot) is None or snapshot.is_reclaimable:
         return False
     return not record.is_off or snapshot.is_running or may_still_return(snapshot, record, settings)
-
-
-def failed_claim_name(snapshot: SlotSnapshot, record: PowerOnRecord) -> str:
-    """Return the last claim's name if it failed to start while the machine was powered on manually, otherwise ""."""
-    claim, summary = find_owning_claim(snapshot.claims), snapshot.slot.status.last_claim
-    if claim is not None:
-        name, reason, finished_at = claim.name, claim.status.reason, claim.status.finished_at
-    elif summary is not None:
-        name, reason, finished_at = summary.name, summary.reason, summary.finished_at
-    else:
-        return ""
-    if not record.is_manual or reason not in STARTUP_FAILURES or finished_at is None:
-        return ""
-    return name if record.since is None or finished_at >= record.since else ""
 
 
 def has_outlived_claim(snapshot: SlotSnapshot, settings: Settings) -> bool:

@@ -293,29 +293,26 @@ class SlotObjects:
         """Whether other slots depend on this one, or did until they were deleted."""
         return bool(self.dependent_names) or HostRecord.annotation in self.slot.metadata.annotations
 
-    @property
-    def overrides_use(self) -> bool:
-        """Whether the machine is powered off even while it is in use. A host never is."""
-        return self.is_shutdown_urgent and not self.is_host
-
     @cached_property
-    def is_shutdown_urgent(self) -> bool:
-        """Whether `--force`, the kill switch or a power cut applies."""
+    def is_forced_off(self) -> bool:
+        """Whether a shutdown is forced, by `--force`, the kill switch or a power cut."""
         is_shedding = self.power_cut is not None and self.power_cut.state is UpsState.SHEDDING
         return is_shedding or self.is_forced or self.has_kill_switch_on
 
     @property
     def off_orders(self) -> frozenset[str]:
         """The names of the explicit reasons for which the machine must be powered off."""
-        orders = {"keep-off": self.keep_off, "urgent": self.is_shutdown_urgent, "power cut": self.is_shed}
+        orders = {"keep-off": self.keep_off, "forced": self.is_forced_off, "power cut": self.is_shed}
         return frozenset(name for name, applies in orders.items() if applies)
 
     @property
     def is_unreachable_after_use(self) -> bool:
         """Whether the machine was in use until it stopped responding. It then gets no power-off."""
         record = self.activity
-        if not record.recently_used or record.answer is None or not self.heartbeat_lost or self.overrides_use:
+        if not record.recently_used or not self.heartbeat_lost:
             return False
+        if record.answer is None:
+            return self.is_forced_off  # Any other shutdown asks the machine first.
         # A machine that still answers its check has only lost its kubelet.
         return record.answer is Activity.UNREACHABLE or not record.heartbeat_lost
 

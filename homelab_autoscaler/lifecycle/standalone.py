@@ -1,20 +1,17 @@
-"""When a standalone machine or a host stays on without a claim. See docs/design/standalone-machines.md."""
+"""When a standalone machine or a host stays on without a claim. See docs/concepts/power-off.md."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.power_on import is_power_off_demanded
-
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 LEFT_ON: Final = "LeftOn"
-
-
-def is_power_off_ordered(snapshot: SlotSnapshot) -> bool:
-    """Return whether a user or a power cut requires the machine to be off."""
-    return snapshot.keep_off is not None or snapshot.is_shutdown_urgent or is_power_off_demanded(snapshot)
+NO_SHUTDOWN: Final = "the slot has no shutdown, so the operator only wakes the machine"
+HOST_WITHOUT_CHECK: Final = (
+    "it is the host of other machines, so only an activity check allows a power-off. Set spec.activityCheck"
+)
 
 
 def why_left_on(snapshot: SlotSnapshot) -> str:
@@ -23,10 +20,10 @@ def why_left_on(snapshot: SlotSnapshot) -> str:
     if (spec.probe is None and not snapshot.is_host) or spec.unsupported_reason:
         return ""
     if not spec.has_shutdown:
-        return "the slot has no shutdown, so the operator only wakes the machine"
+        return NO_SHUTDOWN
     if spec.activity_check is None and snapshot.is_host:
-        return "it is the host of other machines, so only an activity check allows a power-off. Set spec.activityCheck"
-    if spec.activity_check is None and not is_power_off_ordered(snapshot):
+        return HOST_WITHOUT_CHECK
+    if spec.activity_check is None and not (snapshot.keep_off or snapshot.is_tested_off or snapshot.is_forced_off):
         return (
             "the slot has no activity check, so only a user or a power cut powers the machine off. Set "
             f"spec.activityCheck, or run `homelab-autoscaler keep-off {snapshot.slot.name}`"

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import copy
 import math
+import re
 from contextlib import closing
 from textwrap import shorten
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -24,7 +25,7 @@ from homelab_autoscaler.power.driver import (
     StoppedError,
 )
 from homelab_autoscaler.power.replies import decode_json, json_text
-from homelab_autoscaler.power.result import Activity
+from homelab_autoscaler.power.result import FAILED_ANSWERS, USE_ANSWERS, Activity
 
 if TYPE_CHECKING:
     from homelab_autoscaler.power.driver import DriverContext
@@ -36,8 +37,10 @@ MAX_REASON_LENGTH: Final = 200
 MEASURING_TEXT: Final = "measuring its network, disk and CPU load for two minutes"
 TIMEOUT: Final = 60.0
 """Seconds for one check, including the login."""
+_FORCED_TIMEOUT: Final = 30.0
+"""Seconds for which a forced shutdown waits for an answer."""
 _MAX_IDLE_AGE: Final = 2.0
-"""Seconds for which the answer "idle" allows a power-off command."""
+"""Seconds for which an answer allows a power-off command."""
 _MAX_NO_ANSWER_AGE: Final = 8.0
 """The same for a machine that need not answer. It is longer, because each attempt delays the command."""
 _SHUTTING_DOWN_TIMEOUT: Final = 15.0
@@ -45,6 +48,8 @@ _SHUTTING_DOWN_TIMEOUT: Final = 15.0
 _RECONNECT_PERIOD: Final = 6.0
 """Seconds for which a connection is retried. Some network plugins block the traffic of a pod that has just started."""
 _RECONNECT_PAUSE: Final = 2.0
+_OLD_GUEST_ANSWER: Final = re.compile(r"in use: guest [^;]+ is running")
+"""How a script from an older `init` reports a guest."""
 _INIT_FIX: Final = "Run `homelab-autoscaler init` and its script again, to install the check and its sudo rule"
 
 
@@ -72,24 +77,30 @@ class IdleGuard:
     def require_idle(self, *, is_shutting_down: bool) -> None:
         """Raise `NotIdleError` unless a fresh answer allows a command.
 
-        A machine that is off or shutting down cannot answer, so only the answer "in use" stops the command then.
+        A machine that is off or shutting down cannot answer, so a failed check does not stop the command then.
         """
-        context, asked_at = self._context, self._context.clock.monotonic()
+        check, context, asked_at = self._check, self._context, self._context.clock.monotonic()
         if asked_at <= self._allowed_until:
             return
+        no_answer_age = _MAX_NO_ANSWER_AGE
         if is_shutting_down or self.is_reported_off:
             timeout = min(_SHUTTING_DOWN_TIMEOUT + self._last_check_seconds, context.query_timeout())
-            answer = _ask_once(self._check, context, asked_at + timeout)
-            is_allowed = answer.activity is not Activity.IN_USE
+            answer = _ask_once(check, context, asked_at + timeout)
+            is_allowed = answer.activity not in ({Activity.GUEST} if check.is_forced else USE_ANSWERS)
+        elif check.is_forced:
+            answer = ask(check, context, asked_at + min(_FORCED_TIMEOUT, context.request_timeout()))
+            has_failed = answer.activity in FAILED_ANSWERS
+            is_allowed = not (answer.activity is Activity.GUEST or (has_failed and check.is_host))
+            no_answer_age = math.inf  # Later commands do not wait for the check again.
         else:
-            answer = ask(self._check, context, asked_at + context.request_timeout())
+            answer = ask(check, context, asked_at + context.request_timeout())
             self._last_check_seconds = context.clock.monotonic() - asked_at
-            is_excused = answer.activity is Activity.UNREACHABLE and self._check.allows_unreachable
+            is_excused = answer.activity is Activity.UNREACHABLE and check.allows_unreachable
             is_allowed = answer.activity is Activity.IDLE or is_excused
         context.activity = None if is_allowed else answer.activity
         if not is_allowed:
             raise NotIdleError(answer.message)
-        max_age = _MAX_IDLE_AGE if answer.activity is Activity.IDLE else _MAX_NO_ANSWER_AGE
+        max_age = no_answer_age if answer.activity in FAILED_ANSWERS else _MAX_IDLE_AGE
         self._allowed_until = context.clock.monotonic() + max_age
 
 
@@ -115,7 +126,7 @@ def _ask_once(check: CheckRequest, job_context: DriverContext, deadline: float) 
     context.idle_guard, context.quiet_until, context.login_secret = None, 0.0, step.settings.get("secretName")
     context.deadline = min(deadline, context.clock.monotonic() + TIMEOUT)
     try:
-        return {"ssh": _ask_over_ssh, "http": _ask_over_http}[step.driver](check, context)
+        answer = {"ssh": _ask_over_ssh, "http": _ask_over_http}[step.driver](check, context)
     except StoppedError:
         raise
     except PowerError as error:
@@ -127,6 +138,9 @@ def _ask_once(check: CheckRequest, job_context: DriverContext, deadline: float) 
     except Exception as error:  # noqa: BLE001 - its text may contain a secret
         problem = f"the check failed with an unexpected {type(error).__name__}"
         return Answer(Activity.UNKNOWN, f"{path}: {problem}. Check its settings, and report a bug if they are correct")
+    # Only the installed script is known to tell guests from other use.
+    may_be_guest = check.is_host and (step.driver != "ssh" or step.settings.get("command"))
+    return answer._replace(activity=Activity.GUEST) if answer.activity is Activity.IN_USE and may_be_guest else answer
 
 
 def run_ssh_command(settings: SshCheck, command: str, check: CheckRequest, context: DriverContext) -> CommandOutput:
@@ -200,6 +214,8 @@ def _parse(output: str, context: DriverContext) -> Answer | None:
     """Return the answer in the first line of a command's output, or None."""
     line = output.partition("\n")[0].strip()
     label, _, text = line.partition(":")
+    if label == "guest" or _OLD_GUEST_ANSWER.match(line):
+        return _in_use(text, context)._replace(activity=Activity.GUEST)
     if label == "in use":
         return _in_use(text, context)
     if label == "measuring":

@@ -117,6 +117,8 @@ class CheckRequest:
         allows_unreachable: For a shutdown, whether it continues if the check cannot connect.
         shutdown: The shutdown's steps of the same method. The check must not use their key, user or request.
         script_secrets: The Secrets of a custom shutdown pod. The check must not use a key from them.
+        is_host: Other machines depend on this one, so a check that cannot rule out guests stops every shutdown.
+        is_forced: The shutdown ignores all use except guests.
     """
 
     step: DriverStep
@@ -126,6 +128,8 @@ class CheckRequest:
     allows_unreachable: bool = False
     shutdown: tuple[DriverStep, ...] = ()
     script_secrets: tuple[str, ...] = ()
+    is_host: bool = False
+    is_forced: bool = False
 
     def shutdown_secrets(self) -> list[str]:
         """Return the Secrets that may contain an SSH key which powers the machine off."""
@@ -180,7 +184,7 @@ class PowerRequest:
         verified_meters: The `meter_id` of each meter that has measured the running machine in an earlier Job.
         machine_ports: For a startup, the `machine_port` of each shutdown step.
         keep_relay_on: For a startup, whether a relay that is already on must not be turned off and on again.
-        check: For a shutdown, the check that must report idle first. A query with a check runs nothing else.
+        check: For a shutdown, the check that must allow it first. A query with a check runs nothing else.
         overrides_use: For a shutdown, whether it ignores logins and inhibitors, as in a power cut.
     """
 

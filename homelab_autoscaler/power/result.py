@@ -41,12 +41,18 @@ class Activity(StrEnum):
     """Nothing uses the machine."""
     IN_USE = "InUse"
     """A person or a program uses the machine."""
+    GUEST = "Guest"
+    """A guest, such as a virtual machine, runs on the machine."""
     MEASURING = "Measuring"
     """The check found no use, but has not yet measured the machine's load for long enough."""
     UNKNOWN = "Unknown"
     """The check failed."""
     UNREACHABLE = "Unreachable"
     """Unknown, because the check could not connect."""
+
+
+USE_ANSWERS: Final = frozenset({Activity.IN_USE, Activity.GUEST})
+FAILED_ANSWERS: Final = frozenset({Activity.UNKNOWN, Activity.UNREACHABLE})
 
 
 NOTHING_SENT_CODES: Final = frozenset(ExitCode) - {ExitCode.DONE, ExitCode.UNCONFIRMED}

@@ -139,7 +139,7 @@ def _stopped_result(context: DriverContext) -> tuple[ExitCode, str]:
 
 def _change_power(request: PowerRequest, context: DriverContext, evidence: Evidence, deadline: float) -> str:
     """Power the machine on or off, and return the message of the last step."""
-    check = request.check if context.is_shutdown and not request.overrides_use else None
+    check = request.check if context.is_shutdown else None
     context.idle_guard = guard = IdleGuard(check, context) if check else None
     if guard and not request.steps:
         context.deadline = deadline

@@ -38,6 +38,8 @@ class ActivityRecord(RecordWithDefaults):
     """The machine was in use, and has not been idle for two checks in a row since."""
     boot_id: Text = ""
     """The boot in which it was in use."""
+    has_guest: Flag = False
+    """The last check that did not fail reported a guest."""
 
     @property
     def reports_use_or_failure(self) -> bool:
@@ -51,4 +53,4 @@ class ActivityRecord(RecordWithDefaults):
 
     def without_answer(self) -> ActivityRecord:
         """Return the record for a machine that is needed again or is off. Only its past use still matters."""
-        return ActivityRecord(recently_used=self.recently_used, boot_id=self.boot_id)
+        return ActivityRecord(recently_used=self.recently_used, boot_id=self.boot_id, has_guest=self.has_guest)

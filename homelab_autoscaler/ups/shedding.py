@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase, UpsState
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
-from homelab_autoscaler.lifecycle.guards.table import keeps_claim_when_shed
+from homelab_autoscaler.lifecycle.guards.table import forbids_forced_drain
 from homelab_autoscaler.phase import Operation
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: Operator
     if cut.state is UpsState.RECOVERING and not _may_have_lost_power(snapshot):
         return None
     inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, operator, claim.uid)
-    return None if keeps_claim_when_shed(inputs) else claim
+    return None if forbids_forced_drain(inputs) else claim
 
 
 def _may_have_lost_power(snapshot: SlotSnapshot) -> bool:

@@ -247,6 +247,8 @@ class MachineReport(JsonView):
     free: bool | None
     exhausted: bool
     requests: tuple[RequestReport, ...]
+    power_off_delays: tuple[Line, ...]
+    """Everything that delays a power-off that is due. The title is the reason."""
     claim: ClaimReport | None
     schedule: ScheduleReport | None
     idle: IdleReport | None
@@ -311,6 +313,8 @@ class Explanation(JsonView):
     """The display status. For a Cluster API machine, the phase of its ScheduledMachine."""
     summary: str
     requests: tuple[RequestReport, ...]
+    power_off_delays: tuple[Line, ...]
+    """Everything that delays a power-off that is due. The title is the reason."""
     conditions: tuple[Line, ...]
     """Problems and delays that the summary does not mention. The title is the reason of the condition."""
     next: str

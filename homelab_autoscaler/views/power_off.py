@@ -38,7 +38,9 @@ def power_off_caveat(slot: Node, *, force: bool = False) -> str:
         return " only if its kubelet is running, because it has an owner"
     if probe and not probe.state.is_up and slot.status.display_status is DisplayStatus.NOT_READY:
         return " only if it responds to its probe again"
-    return " when it is not in use" if slot.spec.activity_check and (_is_host(slot) or not force) else ""
+    if slot.spec.activity_check and force:
+        return " when no guest runs on it" if _is_host(slot) or slot.spec.probe else ""
+    return " when it is not in use" if slot.spec.activity_check else ""
 
 
 def _is_host(slot: Node) -> bool:

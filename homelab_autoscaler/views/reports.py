@@ -24,7 +24,7 @@ from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.views.energy import EnergyPeriod, EnergyUsage, Figures, claim_figures, slot_energy
 from homelab_autoscaler.views.history import status_timeline
 from homelab_autoscaler.views.models import ClaimReport, EnergyReport, MachineReport, Problem, ScheduleReport
-from homelab_autoscaler.views.requests import request_reports
+from homelab_autoscaler.views.requests import delay_lines, request_reports
 from homelab_autoscaler.views.slot_summary import summarize_slot
 
 if TYPE_CHECKING:
@@ -71,6 +71,7 @@ def machine_report(
         free=SlotCondition.INVALID_SLOT not in blocker_types and _is_available(machine, slot_schedules, settings),
         exhausted=is_exhausted(slot.status.last_claim, machine.at, settings),
         requests=request_reports(slot),
+        power_off_delays=delay_lines(slot),
         claim=reported_claim,
         schedule=schedule_report(schedule, schedule_cache, machine.at) if schedule else None,
         idle=summary.idle,

@@ -1,4 +1,4 @@
-"""Describes a machine's requests for users."""
+"""Describes a machine's requests, and what delays its power-off, for users."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
-from homelab_autoscaler.views.models import RequestReport
+from homelab_autoscaler.views.models import Line, RequestReport
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -35,3 +35,9 @@ def request_reports(slot: Node) -> tuple[RequestReport, ...]:
         )
         for request in slot.status.requests
     )
+
+
+def delay_lines(slot: Node) -> tuple[Line, ...]:
+    """Return everything that delays the machine's power-off, as the operator has reported it."""
+    delays = slot.status.power_off_delays
+    return tuple(Line(sanitize_message(entry.reason), sanitize_message(entry.message)) for entry in delays)

@@ -32,7 +32,7 @@ from homelab_autoscaler.util.time_zones import format_in_zone
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.maintenance import maintenance_report
-from homelab_autoscaler.views.requests import describe_request
+from homelab_autoscaler.views.requests import delay_lines, describe_request
 from homelab_autoscaler.views.ups import is_shed
 
 if TYPE_CHECKING:
@@ -128,6 +128,7 @@ def summarize_slot(
     notes = (
         _keep_off_note(machine),
         reason,
+        *(line.text for line in delay_lines(slot) if line.text not in reason and line.title != FreezeCause.FROZEN),
         requests and f"requested by {requests}",
         f"idle, released {format_in_zone(idle.release_at)}" if idle and idle.release_at else "",
         backoff_note,

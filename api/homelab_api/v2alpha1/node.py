@@ -46,7 +46,7 @@ from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL, MinimalPodSpec
 from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, ActivityCheck, Sleep, SlotPower
 from homelab_api.v2alpha1.probe import Probe, ProbeStatus
-from homelab_api.v2alpha1.request import RequestList
+from homelab_api.v2alpha1.request import PowerOffDelayList, RequestList
 
 Name = Annotated[str, Bounds(max_length=253)]
 
@@ -337,6 +337,8 @@ class SlotStatus(KubeModel):
     """Name of the active claim, if any."""
     requests: RequestList = Field(default_factory=list)
     """All requests for the machine, including those that are overruled."""
+    power_off_delays: PowerOffDelayList = Field(default_factory=list)
+    """Everything that delays the power-off. Empty unless a power-off is due."""
     last_claim: LastClaim | None = None
     """Summary of the most recently finished claim."""
     last_transition_time: Time | None = None

@@ -1,4 +1,4 @@
-"""The status of one request for a machine. See docs/design/claims.md."""
+"""What keeps a machine on, as its status lists it. See docs/design/claims.md and docs/concepts/power-off.md."""
 
 from __future__ import annotations
 
@@ -30,3 +30,15 @@ class RequestStatus(KubeModel):
 MAX_REQUESTS: Final = 256
 """A status lists only the first requests."""
 RequestList = Annotated[list[RequestStatus], ListType("atomic"), Bounds(max_items=MAX_REQUESTS)]
+
+
+class PowerOffDelay(KubeModel):
+    """One reason why a machine that no request needs is not powered off yet."""
+
+    reason: _Text = ""
+    """The reason in CamelCase, as in the condition `Waiting`."""
+    message: _Text = ""
+    """The explanation, usually with a fix."""
+
+
+PowerOffDelayList = Annotated[list[PowerOffDelay], ListType("atomic"), Bounds(max_items=32)]

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
 spec:
   group: infra.homecluster.dev
   names:
@@ -5340,8 +5340,8 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a public key: use the line that `homelab-autoscaler
                             power hostkey HOST` prints'''
                       command:
-                        description: 'Command that prints `idle` or `in use: REASON`. Defaults to the script that
-                          `init` installs.'
+                        description: 'Command that prints `idle`, `in use: REASON` or `guest: REASON`. Defaults
+                          to the script that `init` installs.'
                         type: string
                         maxLength: 4096
                       allowSharedUser:
@@ -5919,6 +5919,22 @@ spec:
                       maxLength: 1024
                 x-kubernetes-list-type: atomic
                 maxItems: 256
+              powerOffDelays:
+                description: Everything that delays the power-off. Empty unless a power-off is due.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    reason:
+                      description: The reason in CamelCase, as in the condition `Waiting`.
+                      type: string
+                      maxLength: 1024
+                    message:
+                      description: The explanation, usually with a fix.
+                      type: string
+                      maxLength: 1024
+                x-kubernetes-list-type: atomic
+                maxItems: 32
               lastClaim:
                 description: Summary of the most recently finished claim.
                 type: object

@@ -167,6 +167,7 @@ def format_explanation(explanation: Explanation | PodExplanation, now: datetime,
         width = max(len(line.title) for line in explanation.details) + len(":")
         sections = {
             "Requests": [request.text for request in explanation.requests],
+            "What delays the power-off": [f"{line.title}: {line.text}" for line in explanation.power_off_delays],
             **sections,
             "What happens next": [explanation.next, *(format_deadline(entry, now) for entry in explanation.deadlines)],
             "What you can do": actions,

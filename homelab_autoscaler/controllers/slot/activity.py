@@ -16,7 +16,7 @@ from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_ti
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, has_counters
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
-from homelab_autoscaler.power.result import Activity, PowerResult
+from homelab_autoscaler.power.result import USE_ANSWERS, Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.power_test import is_under_test
@@ -58,7 +58,7 @@ def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
     is_waiting = idle is not None and idle.reason == AWAITS_ACTIVITY_CHECK and snapshot.is_running
     if not is_waiting or snapshot.is_reclaimed:
         return None
-    return activity.find_wait(snapshot.slot, snapshot.now, is_urgent=snapshot.is_shutdown_urgent)
+    return activity.find_wait(snapshot.slot, snapshot.now)
 
 
 def _needs_baseline(snapshot: SlotSnapshot, result: StepResult) -> bool:
@@ -110,9 +110,9 @@ def _next_check_at(snapshot: SlotSnapshot, settings: Settings) -> datetime:
     if record.answer is Activity.MEASURING:
         seconds = min(seconds, _MEASURING_SECONDS)
     # Without a kubelet, only the check shows that the user has shut the machine down, and a wake waits for that.
-    if is_under_test(snapshot.slot) or (record.heartbeat_lost and record.answer is Activity.IN_USE):
+    if is_under_test(snapshot.slot) or (record.heartbeat_lost and record.answer in USE_ANSWERS):
         seconds = min(seconds, _SHORT_INTERVAL_SECONDS)
-    if snapshot.is_shed:  # Only a host is still asked, and it runs on battery.
+    if snapshot.is_shed:  # The machine runs on battery.
         seconds = min(seconds, _URGENT_INTERVAL_SECONDS)
     return record.answered_at + timedelta(seconds=seconds) if record.answered_at else snapshot.now
 

@@ -4,21 +4,23 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import find_condition, new_condition
+from homelab_api.conditions import find_condition, new_condition, sanitize_message
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_api.v2alpha1.request import MAX_REQUESTS
+from homelab_api.v2alpha1.request import MAX_REQUESTS, PowerOffDelay
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle import manual_power_on, missing_kubelet
+from homelab_autoscaler.lifecycle.guards.base import GuardInput
+from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
 from homelab_autoscaler.lifecycle.status.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_conditions
-from homelab_autoscaler.phase import next_history_expiry
+from homelab_autoscaler.phase import Operation, next_event, next_history_expiry
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
@@ -136,11 +138,22 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     publish_condition_warnings(deps.recorder, slot, changes)
     obsolete = [condition_type for condition_type in managed if condition_type not in reported]
     requests = [request.to_status() for request in deps.request_input(snapshot).requests[:MAX_REQUESTS]]
-    if not deps.slot_status.write_reconciled(snapshot, changes, obsolete, requests):
+    if not deps.slot_status.write_reconciled(snapshot, changes, obsolete, requests, _delays(deps, snapshot, result)):
         return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now))
     # Reconcile again when the oldest history entry has to be dropped from the status.
     expiry = next_history_expiry(slot.status, deps.settings)
     return StepResult(requeue_at=max(expiry, deps.after_requeue_delay(snapshot.now)) if expiry else None)
+
+
+def _delays(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> list[PowerOffDelay]:
+    """Return every row of the guard table that delays the shutdown that is due. Two rows can report the same answer."""
+    operation, claim = next_event(snapshot.decision_input()), snapshot.owning_claim
+    if operation is not Operation.SHUTDOWN_NODE or snapshot.unsupported_spec:
+        return []
+    inputs = GuardInput(operation, snapshot, deps.settings, deps.operator, claim.uid if claim else "")
+    delays = {entry.message: entry.reason for entry in all_blockers(inputs, lambda guard: not guard.is_internal)}
+    delays |= {entry.message: entry.type for entry in result.conditions if entry.type == SlotCondition.DRAIN_BLOCKED}
+    return [PowerOffDelay(reason=reason, message=sanitize_message(text, 1024)) for text, reason in delays.items()]
 
 
 def _kubelet_missing(snapshot: SlotSnapshot) -> Condition | None:

@@ -59,7 +59,8 @@ class Blocked:
         warning: The reason of a warning event to publish, or "".
         is_throttled: The startup waits for another boot. That does not count towards the claim's deadline.
         is_routine: The block is part of normal operation, so a Job that it delays gets no event.
-        alternative: The `alternative` in the guard's row of the table. The guard itself does not set it.
+        allows_drain: The node is drained first, and only the power command waits.
+        alternative: What the slot controller does instead of the shutdown if this is the first block.
     """
 
     reason: str
@@ -70,6 +71,7 @@ class Blocked:
     warning: str = ""
     is_throttled: bool = False
     is_routine: bool = False
+    allows_drain: bool = False
     alternative: Alternative | None = None
 
     @classmethod
@@ -180,6 +182,11 @@ class GuardInput:
     operator: OperatorState
     claim_uid: str
     job: Job | None = None
+
+    @property
+    def is_job_unsuspended(self) -> bool:
+        """Whether the operation's Job has started."""
+        return self.job is not None and not self.job.suspended
 
     @property
     def power_on_record(self) -> PowerOnRecord:

@@ -28,18 +28,32 @@ def reclaimed(inputs: GuardInput) -> Blocked | None:
 
 
 def invalid_slot(inputs: GuardInput) -> Blocked | None:
-    """Do nothing if a spec cannot be parsed, the slot names two pools, or the slot may not use its Node."""
+    """Do nothing for a slot that is invalid, or while the controller of homecluster-dev/homelab-autoscaler runs."""
     snapshot = inputs.snapshot
     name_violation = inputs.operator.protection.name_violation(snapshot.node_name)
     message = snapshot.unsupported_spec or snapshot.slot.group_conflict or snapshot.namespace_conflict or name_violation
-    return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL) if message else None
+    if message:
+        return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL)
+    other, until = inputs.operator.other_controller(snapshot.now), inputs.after(inputs.settings.retry_interval)
+    return Blocked("AnotherController", other, until, Effect.PAUSE) if other else None
 
 
-def previous_controller(inputs: GuardInput) -> Blocked | None:
-    """Do nothing while the controller of homecluster-dev/homelab-autoscaler is running."""
-    message = inputs.operator.other_controller(inputs.snapshot.now)
-    until = inputs.after(inputs.settings.retry_interval)
-    return Blocked("AnotherController", message, until, Effect.PAUSE) if message else None
+def unobserved(inputs: GuardInput) -> Blocked | None:
+    """Wait until this process has tried to read what the decision needs. Stored results may predate a restart."""
+    snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
+    is_startup = inputs.operation is Operation.START_NODE
+    hosts = map(snapshot.related, snapshot.slot.spec.depends_on) if is_startup else ()
+    may_be_wanted = not is_startup and group and group.spec.wake_on_demand and not snapshot.off_orders
+    if any(machine and machine.awaits_probe for machine in (snapshot, *hosts)):
+        subject = "the probe's result"
+    elif group and group.spec.ups and not operator.has_checked_ups(group):
+        subject = "the UPS"
+    elif may_be_wanted and operator.are_pods_syncing() and operator.is_node_empty(snapshot.node_name):
+        subject = "the pods"  # If the node has pods, the drain's uncached check waits, and keeps its conditions.
+    else:
+        return None
+    until = inputs.after(inputs.settings.requeue_delay)
+    return Blocked.without_condition("Unobserved", f"the operator has not read {subject} yet", Effect.PAUSE, until)
 
 
 def no_longer_requested(inputs: GuardInput) -> Blocked | None:
@@ -66,15 +80,6 @@ def frozen(inputs: GuardInput) -> Blocked | None:
     """A freeze stops all power actions in a pool."""
     freeze = inputs.snapshot.freeze
     return Blocked.from_condition(conditions.frozen(freeze), freeze.until, Effect.PAUSE) if freeze else None
-
-
-def ups_unread(inputs: GuardInput) -> Blocked | None:
-    """Wait for the operator's first attempt to read the UPS. The stored state may be from before a power cut."""
-    group = inputs.snapshot.group
-    if group is None or group.spec.ups is None or inputs.operator.has_checked_ups(group):
-        return None
-    until = inputs.after(inputs.settings.requeue_delay)
-    return Blocked.without_condition("UpsUnread", "the operator has not read the UPS yet", Effect.PAUSE, until)
 
 
 def shared_device(inputs: GuardInput) -> Blocked | None:

@@ -1,22 +1,27 @@
-"""The guards that apply only to shutdowns. `table` sets their order."""
+"""The guards of shutdowns, except those about the use of the machine. `table` sets their order."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_duration, format_time
-from homelab_api.v2alpha1 import SlotCondition, UpsState
-from homelab_autoscaler.lifecycle import activity, events, manual_power_on, missing_kubelet, power_on
-from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.jobs.client import has_check_container, power_request_of
+from homelab_api.v2alpha1 import SlotCondition, UpsState, WakeOnDemand
+from homelab_autoscaler.lifecycle import activity, events, manual_power_on, missing_kubelet
+from homelab_autoscaler.lifecycle.guards.base import Alternative, Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.common import api_denied, shared_device
+from homelab_autoscaler.lifecycle.jobs.client import power_request_of
 from homelab_autoscaler.lifecycle.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
+from homelab_autoscaler.lifecycle.standalone import LEFT_ON, NO_SHUTDOWN, why_left_on
 from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.future_times import is_far_ahead
+from homelab_autoscaler.slot.machine_addresses import find_node_at_address
 from homelab_autoscaler.slot.power_cut import CLAIM_WAIT
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 
@@ -30,6 +35,39 @@ if TYPE_CHECKING:
 _INHIBITOR_RETRY_SECONDS: Final = 300
 
 
+def wanted(inputs: GuardInput) -> Blocked | None:
+    """A machine that is requested or adoptable gets a claim. A freeze or a power cut postpones an adoption."""
+    may_adopt = not (inputs.snapshot.freeze or inputs.snapshot.is_shed)
+    adoption = adoptable(inputs) if may_adopt else None
+    return still_requested(inputs) or (adoption and replace(adoption, alternative=Alternative.ADOPT))
+
+
+def protected_or_in_doubt(inputs: GuardInput) -> Blocked | None:
+    """Leave a protected node alone, and any machine that a drain or a power command could confuse with another."""
+    return _wrong_machine(inputs) or shared_device(inputs) or protected_node(inputs) or _address_of_node(inputs)
+
+
+def waiting_time(inputs: GuardInput) -> Blocked | None:
+    """Give a person time to use the machine, or to claim it."""
+    return kept_on(inputs) or never_used(inputs) or came_up_unclaimed(inputs) or return_grace(inputs)
+
+
+def owners_boot(inputs: GuardInput) -> Blocked | None:
+    """Leave a machine to the owner who powered it on."""
+    blocked = powered_on_by_owner(inputs)
+    return blocked and replace(blocked, alternative=Alternative.LEAVE_TO_OWNER)
+
+
+def too_many_failures(inputs: GuardInput) -> Blocked | None:
+    """Pause while many machines, or many shutdowns of this machine, suggest a fault."""
+    return mass_failure(inputs) or flapping(inputs) or attempts_exhausted(inputs)
+
+
+def job_refused(inputs: GuardInput) -> Blocked | None:
+    """Back off after a Job that the API server denied, or a shutdown Job that changed nothing."""
+    return api_denied(inputs) or (retry_backoff(inputs) if inputs.operation is Operation.SHUTDOWN_NODE else None)
+
+
 def still_requested(inputs: GuardInput) -> Blocked | None:
     """A machine that is wanted gets a new claim instead of a shutdown, except one power cycle after a failed boot."""
     request = find_next_request(inputs.request_input)
@@ -37,17 +75,6 @@ def still_requested(inputs: GuardInput) -> Blocked | None:
         return None
     waiting = conditions.still_requested(describe_next_claim(inputs.request_input, request))
     return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval))
-
-
-def pods_unread(inputs: GuardInput) -> Blocked | None:
-    """After a restart, wait for the first attempt to read the pods, because a pending pod may want the machine."""
-    snapshot, operator = inputs.snapshot, inputs.operator
-    may_be_wanted = snapshot.group and snapshot.group.spec.wake_on_demand and not snapshot.off_orders
-    # If the node has pods, the drain's uncached check waits instead, and the drain keeps its conditions.
-    if not (may_be_wanted and operator.are_pods_syncing() and operator.is_node_empty(snapshot.node_name)):
-        return None
-    until = inputs.after(inputs.settings.requeue_delay)
-    return Blocked.without_condition("PodsUnread", "the operator has not read the pods yet", Effect.PAUSE, until)
 
 
 def kept_on(inputs: GuardInput) -> Blocked | None:
@@ -94,9 +121,17 @@ def never_used(inputs: GuardInput) -> Blocked | None:
     return Blocked.from_condition(conditions.never_used(snapshot.slot.name, until), until)
 
 
-def undrainable_for_owner(inputs: GuardInput) -> Blocked | None:
-    """A Node that must not be drained for a shutdown is not drained for the owner who powered it on either."""
-    return powered_on_by_owner(inputs) and (wrong_machine(inputs) or protected_node(inputs))
+def came_up_unclaimed(inputs: GuardInput) -> Blocked | None:
+    """A standalone machine that comes up without a claim stays on for the idle timeout."""
+    snapshot, claim, since = inputs.snapshot, inputs.snapshot.owning_claim, inputs.snapshot.observation.since
+    is_ordered_off = snapshot.keep_off or snapshot.is_tested_off
+    if snapshot.slot.spec.probe is None or since is None or (claim and claim.active) or is_ordered_off:
+        return None
+    on_demand = snapshot.group.spec.wake_on_demand if snapshot.group else None
+    until = since + (on_demand or WakeOnDemand()).idle_timeout
+    message = f"the machine came up without a claim, so it stays on at least until {format_time(until)}"
+    is_waiting = snapshot.is_running and snapshot.now < until
+    return Blocked(events.POWERED_ON_MANUALLY, message, until, Effect.CANCEL) if is_waiting else None
 
 
 def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
@@ -107,16 +142,20 @@ def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
     return Blocked(events.POWERED_ON_BY_OWNER, message, inputs.after(inputs.settings.retry_interval))
 
 
-def kubelet_missing(inputs: GuardInput) -> Blocked | None:
-    """A machine with an owner, a probe or dependents is powered off only while it responds. It may still be in use."""
+def unreachable(inputs: GuardInput) -> Blocked | None:
+    """Send no command to a machine that does not respond and may be in use, or that no command can reach."""
     snapshot = inputs.snapshot
+    if why_left_on(snapshot) == NO_SHUTDOWN:
+        return Blocked(LEFT_ON, NO_SHUTDOWN, effect=Effect.CANCEL)
+    reason, message = missing_kubelet.describe(snapshot)
     if not snapshot.must_respond_for_shutdown or snapshot.heartbeat_lost is False:
-        return None
+        if not snapshot.is_unreachable_after_use:
+            return never_booted(inputs)
+        message = "the machine was in use before it stopped responding, so it gets no power-off"
+    elif snapshot.has_owner:
+        message = "the machine has an owner, so it is powered off only if its kubelet sends a heartbeat"
     # Cancelling also uncordons the Node, which must not happen to a kept Node that an earlier shutdown has cordoned.
     must_abort = snapshot.heartbeat_lost and snapshot.shutdown_record.in_progress
-    reason, message = missing_kubelet.describe(snapshot)
-    if snapshot.has_owner:
-        message = "the machine has an owner, so it is powered off only if its kubelet sends a heartbeat"
     until = inputs.after(inputs.settings.retry_interval)
     return Blocked(reason, message, until, Effect.CANCEL if must_abort else Effect.DELAY)
 
@@ -127,8 +166,6 @@ def recovering(inputs: GuardInput) -> Blocked | None:
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
     resumed_at = None if snapshot.keep_off else snapshot.unclaimed_since_resume
     if not (is_recovering or resumed_at):
-        return None
-    if power_on.is_power_off_demanded(snapshot):
         return None
     if resumed_at is not None:
         # The sources cannot ask during a freeze or while the operator is down.
@@ -149,20 +186,6 @@ def _boot_end(inputs: GuardInput, resumed_at: datetime) -> datetime:
     timeout = timedelta(seconds=inputs.settings.registration_timeout(snapshot.slot.spec.startup_timeout))
     remaining = timedelta() if snapshot.is_usable else timeout
     return min(since + remaining, resumed_at + timeout)
-
-
-def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:
-    """A claim that fails to become ready never powers off a machine that the operator did not power on."""
-    claim_name = manual_power_on.failed_claim_name(inputs.snapshot, inputs.power_on_record)
-    if not claim_name:
-        return None
-    name = inputs.snapshot.slot.name
-    message = (
-        f"claim {claim_name} failed, but machine {name} stays on because the operator did not power it on. Fix the "
-        f"cause, then run `homelab-autoscaler claim {name}`. To power it off, run `homelab-autoscaler unclaim {name} "
-        "--force`"
-    )
-    return Blocked("LeftRunning", message, effect=Effect.CANCEL, condition_type=SlotCondition.NEEDS_HUMAN)
 
 
 def mass_failure(inputs: GuardInput) -> Blocked | None:
@@ -196,7 +219,7 @@ def never_booted(inputs: GuardInput) -> Blocked | None:
     )
 
 
-def wrong_machine(inputs: GuardInput) -> Blocked | None:
+def _wrong_machine(inputs: GuardInput) -> Blocked | None:
     """Run no Job while the Node is another slot's machine. A script might use the Node name to reach it."""
     problem = inputs.snapshot.identity.wrong_machine_message
     if not problem:
@@ -221,37 +244,18 @@ def protected_node(inputs: GuardInput) -> Blocked | None:
     )
 
 
-def unreachable_after_use(inputs: GuardInput) -> Blocked | None:
-    """A machine that was in use until it stopped responding is off already, or is still in use."""
-    if not inputs.snapshot.is_unreachable_after_use:
+def _address_of_node(inputs: GuardInput) -> Blocked | None:
+    """Do not power off a standalone machine whose address belongs to a Node. It would not be drained."""
+    slot = inputs.snapshot.slot
+    node = find_node_at_address(slot, inputs.operator.protection.nodes()) if slot.spec.probe else None
+    if node is None:
         return None
-    message = "the machine was in use before it stopped responding, so it gets no power-off"
-    effect = Effect.CANCEL if inputs.snapshot.shutdown_record.in_progress else Effect.DELAY
-    return Blocked(missing_kubelet.REASON, message, inputs.after(inputs.settings.retry_interval), effect)
-
-
-def in_use(inputs: GuardInput) -> Blocked | None:
-    """A machine that is in use, or whose activity check has failed, stays on and keeps accepting pods."""
-    snapshot, wait = inputs.snapshot, activity.find_shutdown_wait(inputs.snapshot)
-    if wait is None or wait.reason == activity.CHECKING.reason:
-        return None
-    must_drain = activity.must_pods_leave(snapshot, inputs.operator)
-    if must_drain and inputs.job is None:
-        return None  # `launch.wait_until_idle` waits after the drain.
-    effect = Effect.DELAY if must_drain or not snapshot.is_running else Effect.CANCEL
-    return Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval), effect)
-
-
-def activity_unchecked(inputs: GuardInput) -> Blocked | None:
-    """The cordon and the start of the Job each need a recent answer of the activity check."""
-    snapshot, job = inputs.snapshot, inputs.job
-    if job is None:
-        wait = activity.find_shutdown_wait(snapshot)
-        if wait and (_has_begun(inputs) or activity.must_pods_leave(snapshot, inputs.operator)):
-            return None
-    else:
-        wait = activity.find_job_wait(snapshot, job)
-    return Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval)) if wait else None
+    message = (
+        f"spec.probe: the address belongs to node {node.name}, so the machine is not powered off. Correct the "
+        f"address, or replace spec.probe with kubernetesNodeName: {node.name}"
+    )
+    until = inputs.after(inputs.settings.retry_interval)
+    return Blocked("NodeProtected", message, until, Effect.CANCEL, SlotCondition.PROTECTED, events.NODE_PROTECTED)
 
 
 def retry_backoff(inputs: GuardInput) -> Blocked | None:
@@ -267,20 +271,20 @@ def retry_backoff(inputs: GuardInput) -> Blocked | None:
 
 def _retry_delay(snapshot: SlotSnapshot, settings: Settings) -> float:
     record = snapshot.shutdown_record
-    if snapshot.overrides_use:
-        is_override_new = any(
-            _was_created_without_override(job) for job in snapshot.jobs if job.name == record.job_name
-        )
-        return 0 if is_override_new else settings.power_off_wait
+    if snapshot.is_forced_off:
+        was_ordinary = any(_is_ordinary_shutdown(job) for job in snapshot.jobs if job.name == record.job_name)
+        answered_at, refused_at = snapshot.activity.answered_at, snapshot.take_back.refused_at
+        has_new_answer = answered_at and refused_at and answered_at > refused_at
+        return 0 if was_ordinary or has_new_answer else settings.power_off_wait
     if not record.inhibited:
         return settings.power_off_wait
     # After an answer, the activity check decides when to try again.
     return 0 if snapshot.take_back.was_checked_since_refusal else _INHIBITOR_RETRY_SECONDS
 
 
-def _was_created_without_override(job: Job) -> bool:
+def _is_ordinary_shutdown(job: Job) -> bool:
     request = power_request_of(job)
-    return has_check_container(job) if request is None else not request.overrides_use
+    return activity.runs_full_check(job) if request is None else not request.overrides_use
 
 
 def flapping(inputs: GuardInput) -> Blocked | None:

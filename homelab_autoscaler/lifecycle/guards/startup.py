@@ -6,16 +6,21 @@ from dataclasses import replace
 
 from homelab_autoscaler.claim.deadlines import is_past_deadline
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.common import shared_device
+from homelab_autoscaler.lifecycle.hosts import find_host_problem
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.requests import why_unreadable
 
 
 def not_woken(inputs: GuardInput) -> Blocked | None:
-    """Start a machine only while a request that wakes it counts, and its stored requests are readable."""
+    """Start a machine only on mains power, while a request that wakes it counts and all requests are readable."""
     slot, requests = inputs.snapshot.slot, inputs.request_input
+    if cut := inputs.snapshot.power_cut:
+        return Blocked("PowerCut", cut.message)
     if problem := why_unreadable(slot):
         return Blocked("RequestsUnreadable", f"the machine is not powered on, because {problem}")
     if requests.wakes:
@@ -30,18 +35,15 @@ def not_woken(inputs: GuardInput) -> Blocked | None:
 
 
 def already_running(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine that is running or rebooting, although its Node is not Ready."""
+    """Do not start a machine that is running without a Ready Node, or is in the boot of a superseded claim."""
     snapshot = inputs.snapshot
-    if not found_machine_running(snapshot) and cordon_pause_end(snapshot) is None:
+    if found_machine_running(snapshot) or cordon_pause_end(snapshot) is not None:
+        pause = PausedTimers.read_active(snapshot.owning_claim, snapshot.now)
+        return Blocked.from_condition(conditions.node_not_ready(snapshot.node_name), pause.until if pause else None)
+    if inputs.is_job_unsuspended or earlier_boot_deadline(snapshot, inputs.settings) is None:
         return None
-    pause = PausedTimers.read_active(snapshot.owning_claim, snapshot.now)
-    return Blocked.from_condition(conditions.node_not_ready(snapshot.node_name), pause.until if pause else None)
-
-
-def power_cut(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine while its UPS is on battery, or until its pool resumes after shedding."""
-    cut = inputs.snapshot.power_cut
-    return Blocked("PowerCut", cut.message) if cut else None
+    until = inputs.after(inputs.settings.retry_interval)
+    return replace(Blocked.from_condition(conditions.earlier_startup_running(), until), is_throttled=True)
 
 
 def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
@@ -56,8 +58,8 @@ def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
     return Blocked.without_condition("ClaimNotAdmitted", message, Effect.PAUSE)
 
 
-def node_renamed(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine that is already running under another Node name, unless a slot has that name.
+def machine_in_doubt(inputs: GuardInput) -> Blocked | None:
+    """Do not start a machine that runs under a Node name without a slot, or whose power device is shared.
 
     The expected Node would never become ready, so the startup would fail. The shutdown after that failure would kill
     the pods on the renamed Node, which was never drained.
@@ -65,19 +67,21 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
     snapshot, other_name = inputs.snapshot, inputs.snapshot.identity.other_node_name
     may_run_under_other_name = other_name and snapshot.node is not None and not snapshot.shutdown_succeeded_since_boot
     if not may_run_under_other_name or inputs.operator.has_slot_for(other_name):
-        return None
+        return shared_device(inputs)
     until = inputs.after(inputs.settings.monitor_poll)
     return Blocked.without_condition(
         "NodeRenamed", f'the machine is already running as node "{other_name}"', Effect.DELAY, until
     )
 
 
-def earlier_boot(inputs: GuardInput) -> Blocked | None:
-    """Send no second power-on command during the boot that a superseded claim began."""
-    if earlier_boot_deadline(inputs.snapshot, inputs.settings) is None:
+def host_not_ready(inputs: GuardInput) -> Blocked | None:
+    """Start a machine only while each slot in its `spec.dependsOn` is usable and has a ready claim."""
+    snapshot, until = inputs.snapshot, inputs.after(inputs.settings.retry_interval)
+    if not snapshot.awaited_host:
         return None
-    until = inputs.after(inputs.settings.retry_interval)
-    return replace(Blocked.from_condition(conditions.earlier_startup_running(), until), is_throttled=True)
+    if problem := find_host_problem(snapshot, inputs.request_input):
+        return Blocked(HOST_UNAVAILABLE, problem, until)
+    return Blocked("WaitingForHost", f"waiting for its host {snapshot.awaited_host} to become ready", until)
 
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:

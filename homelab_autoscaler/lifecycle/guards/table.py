@@ -1,27 +1,40 @@
-"""The table of all guards, and the pure functions that evaluate it. The first guard that blocks decides."""
+"""The table of all guards, and the pure functions that evaluate it. The first guard that blocks decides.
+
+docs/concepts/power-off.md and docs/design/state-machine.md are generated from this table.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.guards import common, hosts, mounts, shutdown, standalone, startup
-from homelab_autoscaler.lifecycle.guards.base import Alternative, Blocked, GuardInput
+from homelab_autoscaler.lifecycle.guards import common, shutdown, startup, use
 from homelab_autoscaler.phase import Operation
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from homelab_autoscaler.lifecycle.guards.base import Blocked, GuardInput
 
-class WhenShed(Enum):
-    """What a guard does while a power cut keeps its pool off (UPS shedding)."""
 
-    APPLIES = "applies"
-    SKIPPED = "skipped"
-    """The guard does not apply, because the machine would lose power anyway."""
-    KEEPS_CLAIM = "keeps the claim"
-    """The guard applies. A machine that it keeps on also keeps its claim, which shedding would otherwise release."""
+class Result(Enum):
+    """What happens to an operation in a guard's situation, in the words of the docs."""
+
+    UNTOUCHED = "No drain and no command"
+    NO_COMMAND = "No command"
+    RECLAIMED = "Drained, then reclaimed for its owner"
+    WAITS = "Waits"
+    WAITS_FOR_OFF = "Waits for `keep-off`"
+    WAITS_FOR_SHED_NODES = "Ignored. A power cut first waits for the nodes that it shuts down"
+    WAITS_FOR_DRAIN = "Waits, as the pool's `drain` specifies"
+    DELETES_POD = "The pod is deleted"
+    IGNORED = "Ignored"
+
+
+STARTUP, SHUTDOWN = (Operation.START_NODE,), (Operation.SHUTDOWN_NODE,)
+BOTH = STARTUP + SHUTDOWN
+UNTOUCHED, NO_COMMAND, WAITS, IGNORED = Result.UNTOUCHED, Result.NO_COMMAND, Result.WAITS, Result.IGNORED
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,99 +42,117 @@ class Guard:
     """One row of `GUARDS`.
 
     Attributes:
-        check: Returns why the operation may not proceed, or None. It has no side effects.
+        situation: When the row applies, for users.
+        check: Returns why the operation may not proceed, or None. It has no side effects. It is None in the row that
+            the drain carries out.
+        ordinary: The result for a startup, or for a shutdown that is not forced.
+        forced: The result with `--force`, a kill switch or a power cut. With `IGNORED`, the check does not run.
         operations: The operations that the guard applies to.
-        when_shed: What the guard does while the pool is shed.
         stops_unsuspended_job: False if the guard only decides when an operation begins.
-        alternative: What the slot controller does instead of the shutdown if this guard is the first to block.
+        is_internal: The row is part of every operation, so the user's page and the slot's status leave it out.
     """
 
-    check: Callable[[GuardInput], Blocked | None]
-    operations: tuple[Operation, ...]
-    when_shed: WhenShed = WhenShed.APPLIES
+    situation: str
+    check: Callable[[GuardInput], Blocked | None] | None
+    ordinary: Result = WAITS
+    forced: Result = WAITS
+    operations: tuple[Operation, ...] = SHUTDOWN
     stops_unsuspended_job: bool = True
-    alternative: Alternative | None = None
+    is_internal: bool = False
 
 
-STARTUP, SHUTDOWN = (Operation.START_NODE,), (Operation.SHUTDOWN_NODE,)
-BOTH = STARTUP + SHUTDOWN
-SKIPPED, KEEPS_CLAIM = WhenShed.SKIPPED, WhenShed.KEEPS_CLAIM
-
+# fmt: off
 GUARDS: Final = (
-    Guard(common.reclaimed, BOTH, when_shed=KEEPS_CLAIM),
-    Guard(common.invalid_slot, BOTH, when_shed=KEEPS_CLAIM),
-    Guard(common.previous_controller, BOTH, when_shed=KEEPS_CLAIM),
-    Guard(standalone.unprobed, BOTH, stops_unsuspended_job=False),
-    Guard(common.no_longer_requested, BOTH),
-    Guard(shutdown.still_requested, SHUTDOWN),
-    Guard(common.frozen, BOTH, when_shed=KEEPS_CLAIM),
-    Guard(common.ups_unread, BOTH, stops_unsuspended_job=False),
-    Guard(startup.already_running, STARTUP),
-    Guard(startup.power_cut, STARTUP),
-    Guard(startup.not_woken, STARTUP),
-    Guard(startup.claim_not_admitted, STARTUP, stops_unsuspended_job=False),
-    Guard(startup.node_renamed, STARTUP),
-    Guard(startup.earlier_boot, STARTUP, stops_unsuspended_job=False),
-    Guard(hosts.host_not_ready, STARTUP, stops_unsuspended_job=False),
-    Guard(shutdown.kept_on, SHUTDOWN, when_shed=SKIPPED),
-    Guard(shutdown.adoptable, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.ADOPT),
-    Guard(standalone.left_on, SHUTDOWN),
-    Guard(shutdown.never_used, SHUTDOWN, when_shed=SKIPPED),
-    Guard(shutdown.undrainable_for_owner, SHUTDOWN, when_shed=KEEPS_CLAIM),
-    Guard(shutdown.powered_on_by_owner, SHUTDOWN, when_shed=KEEPS_CLAIM, alternative=Alternative.LEAVE_TO_OWNER),
-    Guard(shutdown.kubelet_missing, SHUTDOWN),
-    Guard(shutdown.unreachable_after_use, SHUTDOWN),
-    Guard(shutdown.recovering, SHUTDOWN),
-    Guard(shutdown.claim_failed_while_running, SHUTDOWN, when_shed=SKIPPED),
-    Guard(standalone.came_up_unclaimed, SHUTDOWN),
-    Guard(shutdown.mass_failure, SHUTDOWN, when_shed=SKIPPED),
-    Guard(shutdown.return_grace, SHUTDOWN, when_shed=SKIPPED),
-    Guard(common.api_denied, BOTH),
-    Guard(shutdown.never_booted, SHUTDOWN),
-    Guard(shutdown.wrong_machine, SHUTDOWN, when_shed=KEEPS_CLAIM),
-    Guard(common.shared_device, BOTH, when_shed=KEEPS_CLAIM),
-    Guard(shutdown.protected_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
-    Guard(standalone.address_of_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
-    Guard(hosts.dependent_running, SHUTDOWN),
-    Guard(mounts.mounted, SHUTDOWN),
-    Guard(shutdown.in_use, SHUTDOWN),
-    Guard(shutdown.retry_backoff, SHUTDOWN, stops_unsuspended_job=False),
-    Guard(shutdown.flapping, SHUTDOWN, when_shed=SKIPPED),
-    Guard(shutdown.attempts_exhausted, SHUTDOWN, when_shed=SKIPPED),
-    Guard(shutdown.pods_unread, SHUTDOWN, stops_unsuspended_job=False),
-    Guard(common.locked, BOTH, stops_unsuspended_job=False),
-    Guard(startup.startup_throttled, STARTUP, stops_unsuspended_job=False),
-    Guard(common.device_cooling_down, BOTH, stops_unsuspended_job=False),
-    Guard(shutdown.activity_unchecked, SHUTDOWN),
+    Guard("The machine is reclaimed",
+          common.reclaimed, UNTOUCHED, UNTOUCHED, BOTH),
+    Guard("The slot is invalid, or the controller of homecluster-dev/homelab-autoscaler is running",
+          common.invalid_slot, UNTOUCHED, UNTOUCHED, BOTH),
+    Guard("The operator has not yet read the probe, the UPS or the pods",
+          common.unobserved, WAITS, WAITS, BOTH, stops_unsuspended_job=False, is_internal=True),
+    Guard("The decision table no longer requests the operation for this claim",
+          common.no_longer_requested, NO_COMMAND, NO_COMMAND, BOTH, is_internal=True),
+    Guard("The machine is requested, also between two claims. A failed boot still gets one power cycle",
+          shutdown.wanted, NO_COMMAND, IGNORED),
+    Guard("The pool is frozen",
+          common.frozen, UNTOUCHED, UNTOUCHED, BOTH),
+
+    Guard("The machine is already running or booting",
+          startup.already_running, operations=STARTUP),
+    Guard("The UPS has not returned to `Mains`, or no request wakes the machine",
+          startup.not_woken, operations=STARTUP),
+    Guard("The claim's attempt limit and deadline have not been checked",
+          startup.claim_not_admitted, operations=STARTUP, stops_unsuspended_job=False),
+    Guard("The machine runs under another Node name, or its power device is shared",
+          startup.machine_in_doubt, operations=STARTUP),
+    Guard("A host in `spec.dependsOn` is not ready",
+          startup.host_not_ready, operations=STARTUP, stops_unsuspended_job=False),
+
+    Guard("The node is protected, or it is not certain which machine or power device this is",
+          shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
+    Guard("A host, a standalone machine or a machine with an owner does not respond. Any machine stopped responding "
+          "while in use, or never booted and cannot be reached. The slot has no shutdown",
+          shutdown.unreachable, NO_COMMAND, NO_COMMAND),
+    Guard("A standalone machine has no activity check",
+          use.no_check, Result.WAITS_FOR_OFF, IGNORED),
+    Guard("A waiting time runs: for a new slot, after a boot without a claim, or after `return`",
+          shutdown.waiting_time, WAITS, IGNORED),
+    Guard("The machine's owner powered it on",
+          shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
+    Guard("The pool is recovering from a power cut",
+          shutdown.recovering, WAITS, IGNORED),
+    Guard("A dependent is running",
+          use.dependent_running, WAITS, WAITS),
+    Guard("The check of a standalone machine or a host reports a guest, with or without a slot",
+          use.guest_running, WAITS, WAITS),
+    Guard("A host's check fails, or the host has no check",
+          use.guests_unknown, WAITS, WAITS),
+    Guard("The check reports any other use or fails, or a program inhibits the shutdown",
+          use.in_use, WAITS, IGNORED),
+    Guard("A pod mounts a share of the machine",
+          use.mounted, WAITS, Result.WAITS_FOR_SHED_NODES),
+    Guard("A pod cannot be evicted",
+          None, Result.WAITS_FOR_DRAIN, Result.DELETES_POD),
+    Guard("Many machines of the pool stopped responding at once, or this machine had too many recent or failed "
+          "shutdowns",
+          shutdown.too_many_failures, WAITS, IGNORED),
+
+    Guard("The last Job was denied or refused a short time ago",
+          shutdown.job_refused, WAITS, WAITS, BOTH, stops_unsuspended_job=False),
+    Guard("Another process holds the slot's lock",
+          common.locked, WAITS, WAITS, BOTH, stops_unsuspended_job=False),
+    Guard("The boot limit of the machine's circuit is reached",
+          startup.startup_throttled, operations=STARTUP, stops_unsuspended_job=False),
+    Guard("Another Job has just used the power device",
+          common.device_cooling_down, WAITS, WAITS, BOTH, stops_unsuspended_job=False, is_internal=True),
+    Guard("The activity check has no recent answer",
+          use.unchecked, WAITS, IGNORED, is_internal=True),
 )
+# fmt: on
 
 
 def first_blocker(inputs: GuardInput) -> Blocked | None:
-    """Return the result of the first guard that blocks the operation, or None if it may proceed."""
-    return next(all_blockers(inputs), None)
+    """Return the result of the first guard that blocks the next step of the operation, or None if it may proceed."""
+    return next((blocked for blocked in all_blockers(inputs) if not blocked.allows_drain), None)
 
 
-def all_blockers(inputs: GuardInput, *, assume_due: bool = False) -> Iterator[Blocked]:
-    """Yield the result of each guard that blocks. `assume_due` is for predictions of an operation that is not due."""
-    is_unsuspended = inputs.job is not None and not inputs.job.suspended
-    for guard in GUARDS:
+def all_blockers(inputs: GuardInput, only: Callable[[Guard], bool] = lambda _: True) -> Iterator[Blocked]:
+    """Yield the result of each guard that blocks the operation, out of those that `only` selects."""
+    for guard in filter(only, GUARDS):
         is_skipped = (
             inputs.operation not in guard.operations
-            or (is_unsuspended and not guard.stops_unsuspended_job)
-            or (guard.when_shed is SKIPPED and inputs.snapshot.is_shed)
-            or (assume_due and guard.check is common.no_longer_requested)
+            or (inputs.is_job_unsuspended and not guard.stops_unsuspended_job)
+            or (guard.forced is IGNORED and inputs.snapshot.is_forced_off)
         )
-        if not is_skipped and (blocked := guard.check(inputs)):
-            yield replace(blocked, alternative=guard.alternative)
+        if guard.check and not is_skipped and (blocked := guard.check(inputs)):
+            yield blocked
 
 
-def keeps_claim_when_shed(inputs: GuardInput) -> bool:
-    """Return whether a guard keeps the machine on, with its claim, although its pool is shed."""
-    return any(guard.check(inputs) for guard in GUARDS if guard.when_shed is KEEPS_CLAIM)
+def forbids_forced_drain(inputs: GuardInput) -> bool:
+    """Return whether even a forced shutdown does not begin. A power cut then leaves the machine's claim alone."""
+    return any(all_blockers(inputs, lambda guard: guard.forced in {UNTOUCHED, Result.RECLAIMED}))
 
 
 def blocks_repeated_startup(inputs: GuardInput) -> bool:
     """Return whether a guard forbids repeating a harmless startup. Such a startup cannot disturb a boot."""
-    skipped = (common.no_longer_requested, startup.already_running, startup.earlier_boot)
-    checks = (guard.check for guard in GUARDS if Operation.START_NODE in guard.operations)
-    return any(check(inputs) for check in checks if check not in skipped)
+    skipped = (common.no_longer_requested, startup.already_running)
+    return any(all_blockers(inputs, lambda guard: guard.check not in skipped))

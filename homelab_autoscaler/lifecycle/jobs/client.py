@@ -16,7 +16,7 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.names import label_value
-from homelab_autoscaler.power.request import CHECK_CONTAINER, PowerRequest
+from homelab_autoscaler.power.request import CHECK_CONTAINER, ENV_REQUEST, CheckRequest, PowerRequest
 from homelab_autoscaler.runtime import (
     AlreadyExistsError,
     BadRequestError,
@@ -257,17 +257,33 @@ def runs_power_driver(job: Job) -> bool:
 
 def has_check_container(job: Job) -> bool:
     """Return whether the Job runs the activity check before a user's container."""
+    return _check_container(job) is not None
+
+
+def _check_container(job: Job) -> JsonObject | None:
     spec = job.spec.template.get("spec")
-    return isinstance(spec, dict) and any(entry["name"] == CHECK_CONTAINER for entry in spec.get("initContainers", ()))
+    containers = spec.get("initContainers", ()) if isinstance(spec, dict) else ()
+    return next((entry for entry in containers if entry["name"] == CHECK_CONTAINER), None)
 
 
 def power_request_of(job: Job) -> PowerRequest | None:
     """Return the instructions for the Job's power drivers, or None for a script or an invalid request."""
-    text = template_annotations(job).get(names.ANNOTATION_POWER_REQUEST)
+    return _parse_request(template_annotations(job).get(names.ANNOTATION_POWER_REQUEST))
+
+
+def _parse_request(text: str | None) -> PowerRequest | None:
     try:
         return PowerRequest.from_json(text) if text else None
     except ValueError:
         return None
+
+
+def check_request_of(job: Job) -> CheckRequest | None:
+    """Return the activity check that the Job runs, in its driver's container or before a script, or None."""
+    container = _check_container(job) or {}
+    texts = (entry.get("value") for entry in container.get("env", ()) if entry["name"] == ENV_REQUEST)
+    request = power_request_of(job) or _parse_request(next(texts, None))
+    return request.check if request else None
 
 
 def was_unsuspended_by_operator(job: Job) -> bool:

@@ -22,6 +22,8 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_autoscaler.lifecycle import activity, boot, events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
+from homelab_autoscaler.lifecycle.guards.base import GuardInput
+from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
@@ -149,9 +151,10 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
 
 
 def wait_until_idle(ctx: TransitionContext) -> None:
-    """Wait with the drained Node until the activity check finds the machine idle."""
-    if (wait := activity.find_shutdown_wait(ctx.snapshot)) is not None:
-        raise RequeueError(ctx.deps.after_retry_interval(ctx.snapshot.now), wait)
+    """Wait with the drained Node for the guards that have allowed only the drain."""
+    inputs = GuardInput(Operation.SHUTDOWN_NODE, ctx.snapshot, ctx.deps.settings, ctx.deps.operator, ctx.claim_uid)
+    if blocked := next((entry for entry in all_blockers(inputs) if entry.allows_drain), None):
+        raise RequeueError(blocked.until, *blocked.conditions)
 
 
 def drain_node_again(ctx: TransitionContext) -> None:

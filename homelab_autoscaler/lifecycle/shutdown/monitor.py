@@ -163,12 +163,10 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
 
 def _activity_changes(ctx: TransitionContext, slot: Node, job: Job) -> dict[str, str | None]:
     """Store the answer of an activity check that has stopped the Job. A successful or forced shutdown ends any use."""
-    was_forced = not activity.runs_check(job)  # The override may have ended since.
-    if job.succeeded or (was_forced and not ctx.end.never_ran):
-        return ActivityRecord.changes(slot, None)
-    driver_exit = ctx.deps.pods.observed_exit(job)
+    driver_exit = None if job.succeeded else ctx.deps.pods.observed_exit(job)
     if driver_exit is None or driver_exit.result.activity is None:
-        return {}
+        ends_use = job.succeeded or not (activity.runs_full_check(job) or ctx.end.never_ran)
+        return ActivityRecord.changes(slot, None) if ends_use else {}
     record = activity.record_with_answer(replace(ctx.snapshot, slot=slot), job, driver_exit.result, ctx.deps.settings)
     return ActivityRecord.changes(slot, record)
 

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import Node, RequestStatus
+    from homelab_api.v2alpha1.request import PowerOffDelay
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.status.metering import Metering
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
@@ -55,6 +56,7 @@ class SlotStatusWriter:
         changes: Iterable[Condition] = (),
         drop: Sequence[str] = (),
         requests: Sequence[RequestStatus] = (),
+        delays: Sequence[PowerOffDelay] = (),
     ) -> bool:
         """Write the status at the end of a reconcile.
 
@@ -63,6 +65,7 @@ class SlotStatusWriter:
             changes: Conditions to merge.
             drop: Condition types to remove.
             requests: The machine's requests.
+            delays: What delays its power-off.
 
         Returns:
             False on a conflict. The caller should then retry with a new snapshot.
@@ -72,6 +75,8 @@ class SlotStatusWriter:
         conditions = _merged_conditions(snapshot, changes, drop)
         fields: JsonObject = {}
         updated = snapshot
+        if list(delays) != snapshot.slot.status.power_off_delays:
+            fields["powerOffDelays"] = [entry.to_json() for entry in delays]
         if list(requests) != snapshot.slot.status.requests:
             fields["requests"] = [entry.to_json() for entry in requests]
             # The display status depends on the requests that this write reports.

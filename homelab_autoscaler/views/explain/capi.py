@@ -47,6 +47,7 @@ def explain_capi_machine(machine: ScheduledMachine, commands: CommandBuilder) ->
         status=status.phase,
         summary=sanitize_message(f"{machine.name} {summary}"),
         requests=(),
+        power_off_delays=(),
         conditions=tuple(replace(line, text=sanitize_message(line.text)) for line in condition_lines(abnormal)),
         next=sanitize_message(next_step),
         deadlines=(),

@@ -39,6 +39,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.phase import is_cordoned_by_talos
+from homelab_autoscaler.power.result import FAILED_ANSWERS
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
@@ -55,7 +56,7 @@ from homelab_autoscaler.views.explain.hosts import active_dependents, describe_a
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
 from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
-from homelab_autoscaler.views.requests import request_reports
+from homelab_autoscaler.views.requests import delay_lines, request_reports
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
 
 if TYPE_CHECKING:
@@ -105,6 +106,7 @@ def explain_slot(
         status=status,
         summary=summary,
         requests=request_reports(snapshot.slot),
+        power_off_delays=delay_lines(snapshot.slot),
         conditions=tuple(line for line in condition_lines(_abnormal_conditions(snapshot)) if line.text not in summary),
         next=" ".join([next_step, *pool_outlook(snapshot, maintenance)]),
         deadlines=tuple(sorted(deadlines, key=lambda deadline: deadline.at)),
@@ -189,7 +191,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     is_requested = any(not request.overruled_by and request.wakes for request in snapshot.slot.status.requests)
     stays_off, powers_on = _describe_next_start(snapshot, closed_schedule)
     is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
-    outcome = describe_power_off(snapshot.slot, force=snapshot.overrides_use, by_user=snapshot.keep_off is not None)
+    outcome = describe_power_off(snapshot.slot, force=snapshot.is_forced_off, by_user=snapshot.keep_off is not None)
     stays_on = f"When no request counts any more, it is {outcome}."
     becomes_ready = (
         f"It becomes Ready as soon as its {'node can accept pods' if snapshot.node_name else 'probes succeed'}."
@@ -282,7 +284,8 @@ def _actions(
     yield from _claim_actions(snapshot, status, commands, closed_schedule)
     yield from standalone.actions(snapshot, status, commands)
     yield from actions_against_use(snapshot)
-    if activity.reported_wait(slot) and not snapshot.is_host:
+    may_have_guest = snapshot.activity.has_guest or (snapshot.is_host and snapshot.activity.answer in FAILED_ANSWERS)
+    if activity.reported_wait(slot) and not may_have_guest:
         # With `suggest`, the web UI would replace this with its release button, which does not force.
         yield Action(
             "Power it off anyway and keep it off, which can lose unsaved work",

@@ -1,7 +1,7 @@
 """Every guard has a scenario, and a new guard needs no other change to be reported.
 
-A guard delays or forbids a startup or a shutdown (see docs/design/state-machine.md#guards). The scenario for the guard
-`x` is `check_x(cluster, operation)`, where `operation` is "startup" or "shutdown". It creates a situation in which the
+A guard delays or forbids a startup or a shutdown (see docs/design/state-machine.md#guards). A scenario is a function
+`check_x(cluster, operation)`, where `operation` is "startup" or "shutdown". It creates a situation in which its
 guard must block that operation, and asserts that it does.
 """
 
@@ -28,11 +28,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain
-from homelab_autoscaler.lifecycle.guards import common as common_guards
-from homelab_autoscaler.lifecycle.guards import hosts, mounts, table
-from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
-from homelab_autoscaler.lifecycle.guards import standalone as standalone_guards
-from homelab_autoscaler.lifecycle.guards import startup as startup_guards
+from homelab_autoscaler.lifecycle.guards import table
 from homelab_autoscaler.lifecycle.guards.base import Blocked
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.result import ExitCode, PowerResult
@@ -359,16 +355,6 @@ def check_kept_on(cluster, _operation):
     expect_running_machine_to_stay_on(cluster)
 
 
-def check_claim_failed_while_running(cluster, operation):
-    """A machine that the startup Job found on is not shut down when the claim fails."""
-    restart_with(cluster, job_timeout=20, registration_wait=1)
-    cluster.add_machine(on=True, never_boots=True, slot=redfish_slot_spec("m"))
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=10)
-    cluster.run(10)
-    assert created_jobs(cluster, operation) == []
-
-
 def check_mass_failure(cluster, _operation):
     """An unclaimed machine is not shut down just after most machines of its pool went off at once."""
     claims = []
@@ -623,59 +609,73 @@ def check_dependent_running(cluster, operation):
     )
 
 
-SCENARIOS = {
-    standalone_guards.unprobed: check_unprobed,
-    standalone_guards.left_on: check_left_on,
-    standalone_guards.came_up_unclaimed: check_came_up_unclaimed,
-    standalone_guards.address_of_node: check_address_of_node,
-    mounts.mounted: check_mounted,
-    hosts.host_not_ready: check_host_not_ready,
-    hosts.dependent_running: check_dependent_running,
-    shutdown_guards.in_use: check_in_use,
-    shutdown_guards.activity_unchecked: check_activity_unchecked,
-    shutdown_guards.unreachable_after_use: check_unreachable_after_use,
-    common_guards.ups_unread: check_ups_unread,
-    startup_guards.power_cut: check_power_cut,
-    shutdown_guards.recovering: check_recovering,
-    common_guards.reclaimed: check_reclaimed,
-    common_guards.invalid_slot: check_invalid_slot,
-    common_guards.shared_device: check_shared_device,
-    common_guards.no_longer_requested: check_no_longer_requested,
-    common_guards.previous_controller: check_previous_controller,
-    common_guards.frozen: check_frozen,
-    common_guards.api_denied: check_api_denied,
-    common_guards.locked: check_locked,
-    common_guards.device_cooling_down: check_device_cooling_down,
-    startup_guards.already_running: check_already_running,
-    startup_guards.not_woken: check_not_woken,
-    startup_guards.claim_not_admitted: check_claim_not_admitted,
-    startup_guards.node_renamed: check_node_renamed,
-    startup_guards.earlier_boot: check_earlier_boot,
-    startup_guards.startup_throttled: check_startup_throttled,
-    shutdown_guards.still_requested: check_still_requested,
-    shutdown_guards.adoptable: check_adoptable,
-    shutdown_guards.never_used: check_never_used,
-    shutdown_guards.undrainable_for_owner: check_undrainable_for_owner,
-    shutdown_guards.powered_on_by_owner: check_powered_on_by_owner,
-    shutdown_guards.kubelet_missing: check_kubelet_missing,
-    shutdown_guards.kept_on: check_kept_on,
-    shutdown_guards.claim_failed_while_running: check_claim_failed_while_running,
-    shutdown_guards.mass_failure: check_mass_failure,
-    shutdown_guards.return_grace: check_return_grace,
-    shutdown_guards.never_booted: check_never_booted,
-    shutdown_guards.wrong_machine: check_wrong_machine,
-    shutdown_guards.protected_node: check_protected_node,
-    shutdown_guards.retry_backoff: check_retry_backoff,
-    shutdown_guards.pods_unread: check_pods_unread,
-    shutdown_guards.flapping: check_flapping,
-    shutdown_guards.attempts_exhausted: check_attempts_exhausted,
-}
+def check_guest_running(cluster, operation):
+    """No second Job follows one that a guest has stopped, even if the check fails from then on."""
+    prepare_standalone_operation(cluster, operation)
+    cluster.scripts.use["m"].output = "guest: guest 100 is running"
+    cluster.apply_schedule(killSwitch=True)
+    cluster.run(30)
+    cluster.scripts.use["m"].is_connected = False
+    cluster.run(400)
+    assert (cluster.power(), len(created_jobs(cluster, operation))) == ("up", 1)
 
-OPERATIONS_AND_GUARDS = [
-    pytest.param(name, guard.check, id=f"{name}-{guard.check.__name__}")
-    for name, operation in OPERATIONS.items()
-    for guard in table.GUARDS
-    if operation in guard.operations
+
+def check_guests_unknown(cluster, operation):
+    """A host without an activity check is not powered off, even by force."""
+    prepare_standalone_operation(cluster, operation, activityCheck=None)
+    cluster.add_machine("guest", slot={"dependsOn": ["m"]})
+    expect_no_job(cluster, operation, lambda: cluster.apply_schedule(killSwitch=True))
+
+
+BOTH, STARTUP, SHUTDOWN = tuple(OPERATIONS), ("startup",), ("shutdown",)
+SCENARIOS = {
+    "reclaimed": {check_reclaimed: BOTH},
+    "invalid_slot": {check_invalid_slot: BOTH, check_previous_controller: BOTH},
+    "unobserved": {check_unprobed: BOTH, check_ups_unread: BOTH, check_pods_unread: SHUTDOWN},
+    "no_longer_requested": {check_no_longer_requested: BOTH},
+    "wanted": {check_still_requested: SHUTDOWN, check_adoptable: SHUTDOWN},
+    "frozen": {check_frozen: BOTH},
+    "already_running": {check_already_running: STARTUP, check_earlier_boot: STARTUP},
+    "not_woken": {check_not_woken: STARTUP, check_power_cut: STARTUP},
+    "claim_not_admitted": {check_claim_not_admitted: STARTUP},
+    "machine_in_doubt": {check_node_renamed: STARTUP, check_shared_device: STARTUP},
+    "host_not_ready": {check_host_not_ready: STARTUP},
+    "protected_or_in_doubt": dict.fromkeys(
+        (
+            check_wrong_machine,
+            check_shared_device,
+            check_protected_node,
+            check_address_of_node,
+            check_undrainable_for_owner,
+        ),
+        SHUTDOWN,
+    ),
+    "unreachable": dict.fromkeys((check_kubelet_missing, check_unreachable_after_use, check_never_booted), SHUTDOWN),
+    "no_check": {check_left_on: SHUTDOWN},
+    "waiting_time": dict.fromkeys(
+        (check_kept_on, check_never_used, check_came_up_unclaimed, check_return_grace), SHUTDOWN
+    ),
+    "owners_boot": {check_powered_on_by_owner: SHUTDOWN},
+    "recovering": {check_recovering: SHUTDOWN},
+    "dependent_running": {check_dependent_running: SHUTDOWN},
+    "guest_running": {check_guest_running: SHUTDOWN},
+    "guests_unknown": {check_guests_unknown: SHUTDOWN},
+    "in_use": {check_in_use: SHUTDOWN},
+    "mounted": {check_mounted: SHUTDOWN},
+    "too_many_failures": dict.fromkeys((check_mass_failure, check_flapping, check_attempts_exhausted), SHUTDOWN),
+    "job_refused": {check_api_denied: BOTH, check_retry_backoff: SHUTDOWN},
+    "locked": {check_locked: BOTH},
+    "startup_throttled": {check_startup_throttled: STARTUP},
+    "device_cooling_down": {check_device_cooling_down: BOTH},
+    "unchecked": {check_activity_unchecked: SHUTDOWN},
+}
+"""The scenarios of each guard, with the operations that each one blocks."""
+
+OPERATIONS_AND_SCENARIOS = [
+    pytest.param(operation, scenario, id=f"{operation}-{scenario.__name__}")
+    for scenarios in SCENARIOS.values()
+    for scenario, operations in scenarios.items()
+    for operation in operations
 ]
 
 
@@ -686,13 +686,14 @@ def run_scenario(scenario, operation):
 
 
 def test_every_guard_has_scenario():
-    assert set(SCENARIOS) == {guard.check for guard in table.GUARDS}
+    tested = {(name, OPERATIONS[op]) for name, cases in SCENARIOS.items() for ops in cases.values() for op in ops}
+    assert tested == {(guard.check.__name__, op) for guard in table.GUARDS if guard.check for op in guard.operations}
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
-def test_scenario_passes_with_all_guards(operation, guard):
-    run_scenario(SCENARIOS[guard], operation)
+@pytest.mark.parametrize(("operation", "scenario"), OPERATIONS_AND_SCENARIOS)
+def test_scenario_passes_with_all_guards(operation, scenario):
+    run_scenario(scenario, operation)
 
 
 def on_battery(inputs):
@@ -708,7 +709,8 @@ def set_on_battery(cluster, value="true"):
 @pytest.fixture(params=OPERATIONS)
 def operation(request, monkeypatch):
     """Add the guard `on_battery` to the startup or the shutdown guards, and return which of the two."""
-    monkeypatch.setattr(table, "GUARDS", (*table.GUARDS, table.Guard(on_battery, (OPERATIONS[request.param],))))
+    guard = table.Guard("The UPS is on battery", on_battery, operations=(OPERATIONS[request.param],))
+    monkeypatch.setattr(table, "GUARDS", (*table.GUARDS, guard))
     return request.param
 
 

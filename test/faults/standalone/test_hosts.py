@@ -207,7 +207,7 @@ def test_no_override_powers_host_off_under_its_dependent(cluster, kind, how):
 @pytest.mark.exhaustive
 @BOTH_KINDS
 @OVERRIDES
-@pytest.mark.parametrize("answer", ["in use: guest 100 is running", "unknown: the check failed"])
+@pytest.mark.parametrize("answer", ["guest: guest 100 is running", "unknown: the check failed"])
 def test_no_override_skips_the_check_of_a_host(cluster, kind, how, answer):
     add_host(cluster, kind)
     add_guest(cluster)

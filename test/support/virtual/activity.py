@@ -14,6 +14,7 @@ ACTIVITY_CHECK: Final = {
 }
 CHECK_SECONDS: Final = 3
 """For the start of Python, the login and the script."""
+NO_ANSWER: Final = "the command never ends"
 
 
 @dataclass
@@ -24,9 +25,12 @@ class MachineUse:
     program: str = ""
     output: str = ""
     is_connected: bool = True
+    hangs: bool = False
 
     def answer(self, command: str) -> str | None:
         """Return the command's output, or None if it cannot connect."""
+        if self.hangs:
+            return NO_ANSWER
         reason = self.program or ("" if "--ignore-logins" in command else self.login)
         return (self.output or (f"in use: {reason}" if reason else "idle")) if self.is_connected else None
 

@@ -22,7 +22,7 @@ from aiohttp.test_utils import make_mocked_request
 from homelab_api import names
 from homelab_autoscaler.power import activity
 from homelab_autoscaler.power.activity import run_ssh_command
-from homelab_autoscaler.power.driver import DriverContext, NoConnectionError, StoppedError
+from homelab_autoscaler.power.driver import DriverContext, NoConnectionError, SettingError, StoppedError
 from homelab_autoscaler.power.drivers import redfish
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.power.result import ExitCode
@@ -30,7 +30,7 @@ from homelab_autoscaler.power.run import build_result, execute_request
 from homelab_autoscaler.power.ssh_commands import CommandOutput
 from homelab_autoscaler.power.transport.http_client import DeviceClient
 from kube_sandbox.kubelet.runtime import ContainerExit
-from virtual.activity import CHECK_SECONDS
+from virtual.activity import CHECK_SECONDS, NO_ANSWER
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -115,6 +115,9 @@ def _run_check(settings: Any, command: str, check: Any, context: DriverContext) 
     context.clock.wait(CHECK_SECONDS)
     if (output := context.clock.request("check", command)) is None:
         raise NoConnectionError("cannot connect")
+    if output == NO_ANSWER:
+        context.clock.wait(context.deadline - context.clock.monotonic())
+        raise SettingError(NO_ANSWER)
     return CommandOutput(0, output.encode())
 
 

@@ -5,7 +5,6 @@ from harness.monitors.decisions import (
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
     NoPowerCycleWhileRequested,
-    NoPowerOffForFailedClaim,
     NoPowerOffUnderOwner,
     NoReclaimWithoutPowerButton,
 )
@@ -112,18 +111,6 @@ def cases(violations, valid):
         for name, history in histories.items()
     ]
     return pytest.mark.parametrize(("history", "is_violation"), params)
-
-
-@cases(
-    violations={"adoption fails": shut_down(fail(press_button(HistoryBuilder()).claim("c", "pending")))},
-    valid={
-        "own boot fails": shut_down(fail(boot(HistoryBuilder()))),
-        "adopted claim is released": shut_down(release(use(press_button(HistoryBuilder()).claim("c")))),
-        "machine returns after the failure": shut_down(press_button(fail(use(HistoryBuilder().claim("c"))))),
-    },
-)
-def test_power_off_after_failed_claim_is_detected(history, is_violation):
-    assert detects(NoPowerOffForFailedClaim, history) == is_violation
 
 
 @cases(

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -916,7 +916,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1365,7 +1365,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1549,7 +1549,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1807,7 +1807,7 @@ spec:
                           description: 'Allow the user of the shutdown. First make sure that sshd has no `ForceCommand` for that user.'
                           type: boolean
                         command:
-                          description: 'Command that prints `idle` or `in use: REASON`. Defaults to the script that `init` installs.'
+                          description: 'Command that prints `idle`, `in use: REASON` or `guest: REASON`. Defaults to the script that `init` installs.'
                           maxLength: 4096
                           type: string
                         host:
@@ -7022,6 +7022,22 @@ spec:
                     - draining
                     - reclaimed
                   type: string
+                powerOffDelays:
+                  description: 'Everything that delays the power-off. Empty unless a power-off is due.'
+                  items:
+                    properties:
+                      message:
+                        description: 'The explanation, usually with a fix.'
+                        maxLength: 1024
+                        type: string
+                      reason:
+                        description: 'The reason in CamelCase, as in the condition `Waiting`.'
+                        maxLength: 1024
+                        type: string
+                    type: object
+                  maxItems: 32
+                  type: array
+                  x-kubernetes-list-type: atomic
                 powerState:
                   description: '`on` if the node is Ready or the probe succeeds, otherwise `off`. The Observed condition has details.'
                   enum:
@@ -7170,7 +7186,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7418,7 +7434,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -9057,7 +9073,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '16'
+    homelab-autoscaler.dev/schema: '17'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

@@ -22,7 +22,6 @@ from harness.monitors.decisions import (
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
     NoPowerCycleWhileRequested,
-    NoPowerOffForFailedClaim,
     NoPowerOffUnderOwner,
     NoReclaimWithoutPowerButton,
 )
@@ -71,7 +70,6 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoJobsWhileReclaimed,
     AllowedTargets,
     NoSecretLeaks,
-    NoPowerOffForFailedClaim,
     NoPowerOffUnderOwner,
     NoPowerCycleWhileRequested,
     NoCommandWithoutReason,

@@ -49,19 +49,6 @@ def _powers_off(entry: RecordEntry, state: ReplayState) -> bool:
     return is_job_command and (entry.command, entry.result) == ("off", "accepted") and state.is_on(entry.machine)
 
 
-class NoPowerOffForFailedClaim(GroundTruthMonitor):
-    """A running machine that the operator did not power on is not powered off because its claim failed."""
-
-    guarantee = "S12"
-
-    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if not _powers_off(entry, state) or self.is_power_off_ordered(entry.machine, state):
-            return
-        facts = self.facts[entry.machine]
-        if facts.failed_while_running and not facts.powered_on_by_operator and not facts.returned_at:
-            yield f"{entry.sender} powered {entry.machine} off after its claim failed, but no Job had powered it on"
-
-
 class NoPowerOffUnderOwner(GroundTruthMonitor):
     """A machine that has an owner is powered off only if it has a Node and the operator powered it on.
 

@@ -65,7 +65,6 @@ class MachineFacts:
         power_off_ordered: A user deleted the last claim, or ended it with *off*, a power test or the kill switch.
         was_used: The slot has had a claim or a reclaim.
         failed_startup: The last claim failed before it was ready.
-        failed_while_running: The last claim failed although its node was Ready.
     """
 
     powered_on_by_operator: bool = False
@@ -80,7 +79,6 @@ class MachineFacts:
     power_off_ordered: bool = False
     was_used: bool = False
     failed_startup: bool = False
-    failed_while_running: bool = False
 
 
 class GroundTruthMonitor(Monitor):
@@ -102,7 +100,7 @@ class GroundTruthMonitor(Monitor):
         elif isinstance(entry, PowerChange):
             if entry.power == "off":
                 facts = self.facts[entry.machine]
-                facts.had_owner = facts.failed_while_running = False
+                facts.had_owner = False
         elif entry.kind == "node":
             self._on_node(entry, state)
         elif entry.kind == "claim":
@@ -166,7 +164,6 @@ class GroundTruthMonitor(Monitor):
             was_ready = node_ready(slot, state) == "True" or any(map(_is_idle, state.claims(slot)))
             facts.claimed_while_ready = was_ready and _is_last_command_manual(slot, state)
             facts.power_off_ordered = facts.failed_startup = False
-            facts.failed_while_running = False
         elif not requests_machine(entry.before):
             return
         elif starts_deletion(entry) and is_by_operator(entry, state) and is_required_off(slot, entry.at, state):
@@ -175,7 +172,6 @@ class GroundTruthMonitor(Monitor):
             facts.power_off_ordered |= annotations(claim).get(names.ANNOTATION_END_REASON) not in _AUTOSCALER_REASONS
         elif phase(claim) == "failed" and claim["status"].get("reason") not in {"Superseded", "EmergencyReclaim"}:
             facts.failed_startup = phase(entry.before) != "ready"
-            facts.failed_while_running = state.power.get(slot) == "up" and node_ready(slot, state) == "True"
 
     def _on_schedule(self, entry: ObjectChange, state: ReplayState) -> None:
         spec = (entry.after or entry.before or {})["spec"]

@@ -77,7 +77,7 @@ class StandaloneHousehold(Household):
     def _answer_check(self, computer: Computer, command: str) -> str | None:
         answer = super()._answer_check(computer, command)
         has_guest = computer.foreign_guest_since is not None or any(guest.machine.is_on for guest in computer.guests)
-        return "in use: a guest is running" if answer == "idle" and has_guest else answer
+        return "guest: a guest is running" if has_guest and answer and not answer.startswith("unknown") else answer
 
     def _pod_template(self, kind: str, computer: Computer, **pod: Any) -> tuple[str, JsonObject]:
         """A pod for a standalone machine runs on any node. It mounts a share, or has the annotation."""

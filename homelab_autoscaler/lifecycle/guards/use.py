@@ -1,0 +1,139 @@
+"""The guards that keep a machine on while other machines, pods or people use it. `table` sets their order."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.lifecycle import activity
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.hosts import find_running_dependent
+from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
+from homelab_autoscaler.lifecycle.standalone import HOST_WITHOUT_CHECK, LEFT_ON, NO_SHUTDOWN, why_left_on
+from homelab_autoscaler.power.result import FAILED_ANSWERS, Activity
+from homelab_autoscaler.slot.depends_on import HostRecord
+
+if TYPE_CHECKING:
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+_MOUNTED: Final = "Mounted"
+
+
+def no_check(inputs: GuardInput) -> Blocked | None:
+    """Nothing shows whether a standalone machine without an activity check is in use."""
+    message = why_left_on(inputs.snapshot)
+    return None if message in {"", NO_SHUTDOWN, HOST_WITHOUT_CHECK} else Blocked(LEFT_ON, message, effect=Effect.CANCEL)
+
+
+def dependent_running(inputs: GuardInput) -> Blocked | None:
+    """A host stays on while a dependent is on, starting or stopping, even if that machine's slot was deleted."""
+    host = inputs.snapshot
+    if name := find_running_dependent(host):
+        fix = f"To power it off, run `homelab-autoscaler keep-off {name}`"
+    elif name := next((name for name in HostRecord.read(host.slot).running if host.related(name) is None), ""):
+        fix = (
+            f"Slot {name} was deleted. Create that slot again, or end the dependency with `kubectl annotate node.infra "
+            f"{host.slot.name} -n {host.slot.namespace} {HostRecord.annotation}-`"
+        )
+    else:
+        return None
+    message = f"machine {name} depends on this machine and may still be on. {fix}"
+    return Blocked("DependentRunning", message, inputs.after(inputs.settings.retry_interval), Effect.CANCEL)
+
+
+def guest_running(inputs: GuardInput) -> Blocked | None:
+    """A guest keeps its machine on. A forced shutdown ignores a failed check, so the answer before that stands."""
+    snapshot, record = inputs.snapshot, inputs.snapshot.activity
+    if not (record.has_guest and activity.asks_for_guests(snapshot)):
+        return None
+    if record.answer is Activity.GUEST:
+        return _wait_for_check(inputs, activity.describe_answer(record))
+    problem = f", and the check has failed since: {record.message}" if record.answer else ""
+    earlier = replace(record, answer=Activity.GUEST, message=f"its activity check last reported a guest{problem}")
+    return _wait_for_check(inputs, activity.describe_answer(earlier)) if snapshot.is_forced_off else None
+
+
+def guests_unknown(inputs: GuardInput) -> Blocked | None:
+    """Only a working activity check shows that a host has no guests."""
+    snapshot = inputs.snapshot
+    if why_left_on(snapshot) == HOST_WITHOUT_CHECK:
+        return Blocked(LEFT_ON, HOST_WITHOUT_CHECK, effect=Effect.CANCEL)
+    has_failed = snapshot.is_host and snapshot.activity.answer in FAILED_ANSWERS
+    return _wait_for_check(inputs, activity.describe_answer(snapshot.activity)) if has_failed else None
+
+
+def in_use(inputs: GuardInput) -> Blocked | None:
+    """A machine that is in use, or whose activity check has failed, stays on."""
+    wait = activity.find_shutdown_wait(inputs.snapshot)
+    return _wait_for_check(inputs, wait) if wait and wait.reason != activity.CHECKING.reason else None
+
+
+def unchecked(inputs: GuardInput) -> Blocked | None:
+    """The cordon and the creation of the Job each need a recent answer. The Job itself asks again."""
+    snapshot, job = inputs.snapshot, inputs.job
+    wait = activity.find_shutdown_wait(snapshot, timedelta.max if job else activity.MAX_ANSWER_AGE)
+    if job and not job.suspended and snapshot.slot.spec.activity_check and not activity.runs_full_check(job):
+        wait = activity.CHECKING  # The shutdown is no longer forced, but its Job would ignore use.
+    if wait is None or wait.reason != activity.CHECKING.reason:
+        return None
+    allows_drain = job is None and (can_reuse_sequence(snapshot) or activity.must_pods_leave(snapshot, inputs.operator))
+    blocked = Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval))
+    return replace(blocked, allows_drain=allows_drain)
+
+
+def _wait_for_check(inputs: GuardInput, wait: Condition) -> Blocked:
+    """Return a block during which the node accepts pods, unless no pod could keep the machine on."""
+    must_drain = activity.must_pods_leave(inputs.snapshot, inputs.operator)
+    effect = Effect.DELAY if must_drain or not inputs.snapshot.is_running else Effect.CANCEL
+    blocked = Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval), effect)
+    return replace(blocked, allows_drain=must_drain and inputs.job is None)
+
+
+def mounted(inputs: GuardInput) -> Blocked | None:
+    """A machine stays on while a pod may have mounted its share. Only standalone machines are matched with mounts."""
+    snapshot, operator = inputs.snapshot, inputs.operator
+    if snapshot.slot.spec.probe is None:
+        return None
+    if snapshot.is_forced_off:
+        return None if shed_drain_timeout(snapshot) is None else _wait_for_shed_nodes(inputs)
+    pods = operator.mounts.pods(snapshot.slot, uncached=operator.uncached)
+    command = f"`homelab-autoscaler unclaim {snapshot.slot.name} --force`"
+    force = f". To power it off anyway, which can lose data, run {command}"
+    until = inputs.after(inputs.settings.retry_interval)
+    if pods is None:
+        message = "the operator cannot read the pods and volumes, so a share may be mounted. If this lasts, run"
+        return Blocked("MountsUnknown", f"{message} `homelab-autoscaler doctor`{force}", until, Effect.CANCEL)
+    if not pods:
+        return None
+    return Blocked(_MOUNTED, f"the machine stays on while pod {pods[0]} mounts its share{force}", until, Effect.CANCEL)
+
+
+def _wait_for_shed_nodes(inputs: GuardInput) -> Blocked | None:
+    for name in inputs.operator.mounts.nodes(inputs.snapshot.slot):
+        node = inputs.operator.node_snapshot(name)
+        if node is not None and node.may_be_running and _waits_in_power_cut(inputs.snapshot, node, inputs.settings):
+            message = f"the machine is powered off after {node.slot.name}, which mounts its share"
+            return Blocked(_MOUNTED, message, inputs.after(inputs.settings.ups_poll))
+    return None
+
+
+def _waits_in_power_cut(server: SlotSnapshot, client: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether a shed NAS still waits for a node that mounts its share. The battery limits that wait."""
+    if server.group is None or client.group is None or client.group.spec.ups is None:
+        return False
+    cut, own, other = client.power_cut, server.group.status.ups, client.group.status.ups
+    if own is None or own.since is None or server.group.spec.ups is None:
+        return False
+    if cut is not None and not client.is_shed and client.group.spec.ups.nut == server.group.spec.ups.nut:
+        return True  # The client's pool sheds later, at the latest when their battery is low.
+    since = max(own.since, other.since) if client.is_shed and other and other.since else own.since
+    wait = timedelta(seconds=settings.retry_interval)  # Each pool reads its UPS at a different time.
+    # A shed machine that still has its claim after that is kept on by a guard.
+    is_kept_on = client.is_shed and (client.is_reclaimed or any(claim.wants_machine for claim in client.claims))
+    if cut is not None and not is_kept_on:
+        wait += 2 * cut.drain_timeout + timedelta(seconds=settings.power_off_wait)  # Pods, then volumes.
+    return abs(server.now - since) < wait
