@@ -444,18 +444,30 @@ def test_guests_of_any_hypervisor_count_and_their_helpers_do_not(machine):
         ("/usr/lib/virtualbox/VBoxHeadless", "--comment xp --startvm 1", "xp"),
     ):
         pid = machine.start_as(program, arguments)
-        assert machine.answer() == f"in use: guest {guest} is running"
+        assert machine.answer() == f"guest: guest {guest} is running"
         machine.run(f"kill {pid}")
     for number, cgroup in enumerate(("lxc/101/ns/init.scope", "lxc.payload.incus/init.scope", "lxc.payload/old")):
         machine.replace_proc(machine.start_named(f"init{number}"), "cgroup", f"0::/{cgroup}")
-    assert machine.answer() == "in use: guest 101 is running; guest incus is running; guest old is running"
+    assert machine.answer() == "guest: guest 101 is running; guest incus is running; guest old is running"
 
 
 def test_other_reasons_do_not_hide_a_guest(machine):
     for number in range(6):
         machine.write(f"{DROP_INS}/{number}", f"echo in use: backup {number}")
     machine.start_as("kvm", "-id 100")
-    assert machine.answer().startswith("in use: guest 100 is running; backup 0; ")
+    assert machine.answer().startswith("guest: guest 100 is running; backup 0; ")
+
+
+def test_drop_in_can_report_a_guest(machine):
+    machine.write(f"{DROP_INS}/backup", "echo in use: a backup")
+    machine.write(f"{DROP_INS}/bhyve", "echo guest: router is running")
+    assert machine.answer() == "guest: router is running; a backup"
+
+
+def test_other_use_does_not_hide_that_the_search_for_guests_failed(machine):
+    machine.write(f"{DROP_INS}/backup", "echo in use: a backup")
+    machine.run(f"sed -i 's/^check_guests() {{$/& false/' {CHECK}")
+    assert machine.answer().startswith("unknown: the check guests failed. ")
 
 
 def test_proxmox_task_counts_unless_it_is_a_console(machine):
