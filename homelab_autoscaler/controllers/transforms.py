@@ -7,9 +7,12 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.core import NodeInfo, NodeStatus
 from homelab_api.core.node import INTERNAL_IP
 from homelab_autoscaler.lifecycle.node.powered_off import SUSPENDED
+from homelab_autoscaler.power.request import ENV_REQUEST
 from homelab_autoscaler.slot.job_identity import IDENTITY_ENV_VARS
 
 if TYPE_CHECKING:
+    from collections.abc import Container
+
     from homelab_api.meta import JsonObject
 
 _USED_STATUS_FIELDS: Final = frozenset(field.alias or name for name, field in NodeStatus.model_fields.items())
@@ -46,7 +49,7 @@ def _should_keep(entry: object, used_types: frozenset[str]) -> bool:
 
 
 def trim_job(job: JsonObject) -> JsonObject:
-    """Return a Job whose pod template has only annotations, identifying variables and the names of init containers.
+    """Return a Job whose pod template has only annotations, identifying variables and the init containers' requests.
 
     The template makes up most of a lifecycle Job, because its node affinity lists up to 256 nodes to avoid.
     """
@@ -60,13 +63,16 @@ def trim_job(job: JsonObject) -> JsonObject:
         kept["metadata"] = {"annotations": metadata["annotations"]}
     containers = pod.get("containers") if isinstance(pod, dict) else None
     if isinstance(containers, list) and containers and isinstance(containers[0], dict):
-        kept["spec"] = {"containers": [{"env": _identity_env_vars(containers[0].get("env"))}]}
+        kept["spec"] = {"containers": [{"env": _kept_env_vars(containers[0].get("env"), IDENTITY_ENV_VARS)}]}
         if isinstance(pod, dict) and pod.get("initContainers"):
-            kept["spec"]["initContainers"] = [{"name": entry["name"]} for entry in pod["initContainers"]]
+            kept["spec"]["initContainers"] = [
+                {"name": entry["name"], "env": _kept_env_vars(entry.get("env"), {ENV_REQUEST})}
+                for entry in pod["initContainers"]
+            ]
     return {**job, "spec": {**spec, "template": kept}}
 
 
-def _identity_env_vars(variables: object) -> list[JsonObject]:
+def _kept_env_vars(variables: object, kept: Container[str]) -> list[JsonObject]:
     if not isinstance(variables, list):
         return []
-    return [entry for entry in variables if isinstance(entry, dict) and entry.get("name") in IDENTITY_ENV_VARS]
+    return [entry for entry in variables if isinstance(entry, dict) and entry.get("name") in kept]

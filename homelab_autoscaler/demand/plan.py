@@ -260,10 +260,11 @@ class WakePlanner:
             return
         entry, pods = self._candidates.of(slot), [need.pod for need in current if not need.why_no_wake]
         machine, observation = f"machine {self._name(slot)}", observe(slot, self._view.node_of(slot))
-        if entry.claim and entry.claim.is_starting_up:
-            plan.waiting += [(pod, entry.claim) for pod in pods if not observation.is_running]
-        elif observation.is_running and not entry.shutdown:
-            if observation.unusable_reason and slot.spec.probe:
+        if entry.claim and entry.claim.is_starting_up and not observation.is_running:
+            plan.waiting += [(pod, entry.claim) for pod in pods]
+        elif observation.is_running and (not entry.shutdown or (entry.claim and entry.claim.is_starting_up)):
+            is_booting = entry.claim and entry.claim.phase is ClaimPhase.BOOTING
+            if observation.unusable_reason and slot.spec.probe and not is_booting:
                 plan.unmet += [(pod, f"{machine} is on, but its readiness probe fails") for pod in pods]
         elif pods and (problem := self._why_not_woken(entry, plan)):
             plan.unmet += [(pod, f"{machine} {problem}") for pod in pods if not observation.is_running]

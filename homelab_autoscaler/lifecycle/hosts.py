@@ -107,7 +107,7 @@ def dependency_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     """Request a host for each requested dependent, and keep it on until the last dependent has stopped."""
     host, claim = inputs.snapshot, inputs.snapshot.live_claim
     requesters = [entry.slot.name for entry in host.dependents if _requests_host(entry, inputs)]
-    if requesters and (claim or not any(_host_problems(host, inputs))):
+    if requesters and (claim or host.is_running or not any(_host_problems(host, inputs))):
         yield from (MachineRequest(DEPENDENCY, name, is_polled=True) for name in requesters)
     elif claim and DEPENDENCY in current_sources(claim) and _is_still_used(inputs):
         yield MachineRequest(DEPENDENCY, wakes=False, is_polled=True)

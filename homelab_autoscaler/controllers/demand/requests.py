@@ -98,4 +98,4 @@ def _may_keep_on(inputs: RequestInput) -> bool:
     if snapshot.live_claim is not None or snapshot.is_usable:
         return True
     is_starting = record.is_manual and record.since and abs(snapshot.now - record.since) < _NODE_STARTUP_WAIT
-    return snapshot.is_running and bool(is_starting)
+    return snapshot.is_running and bool(is_starting or snapshot.node is None)  # Only a Node has to accept pods.

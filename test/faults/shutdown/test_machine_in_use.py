@@ -358,7 +358,7 @@ def test_machine_that_loses_only_its_kubelet_in_use_is_power_cycled_once_it_is_i
 
 
 @pytest.mark.exhaustive
-def test_machine_that_hangs_in_use_can_be_claimed_and_forced_off(cluster):
+def test_machine_that_hangs_in_use_gets_no_forced_power_off_after_a_claim(cluster):
     keep_in_use(cluster)
     disconnect(cluster)
     cluster.run(200)
@@ -366,7 +366,9 @@ def test_machine_that_hangs_in_use_can_be_claimed_and_forced_off(cluster):
     claims.claim(user(cluster), cluster.slot(), None)
     cluster.run(10)
     force(cluster)
-    wait_until_off(cluster, within=60)
+    cluster.run(1200)
+    assert (shutdown_count(cluster), cluster.claims()) == (0, [])
+    assert cluster.condition(cluster.slot(), "NeedsHuman").reason == "KubeletMissing"
 
 
 @pytest.mark.exhaustive

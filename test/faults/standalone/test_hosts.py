@@ -228,7 +228,7 @@ def test_host_without_check_is_never_powered_off(cluster, kind, how):
     add_guest(cluster)
     cluster.delete_claim(start_guest(cluster))
     cluster.run(300)
-    assert reason(cluster, "host") == "LeftOn"
+    assert "LeftOn" in {entry.reason for entry in cluster.slot("host").status.power_off_delays}
     cluster.claim_and_wait_until_ready("host", call=Call.MANUAL)
     override(cluster, how)
     cluster.run(600)
@@ -253,7 +253,7 @@ def test_deleting_slots_leaves_guest_and_host_on(cluster, kind, deleted):
 
 @pytest.mark.slow
 @BOTH_KINDS
-@pytest.mark.parametrize("end", ["force", "power cut", "the slot returns", "the record is removed"])
+@pytest.mark.parametrize("end", ["the slot returns", "the record is removed"])
 def test_idle_host_stays_on_for_a_running_dependent_whose_slot_was_deleted(cluster, kind, end):
     add_host(cluster, kind)
     add_guest(cluster)
@@ -264,10 +264,8 @@ def test_idle_host_stays_on_for_a_running_dependent_whose_slot_was_deleted(clust
     if end == "the slot returns":
         cluster.client.create_json(Node, cluster.slot_body("m", dependsOn=["host"]), NAMESPACE)
         wait_until_off(cluster)
-    elif end == "the record is removed":
-        cluster.annotate(cluster.slot("host"), {HostRecord.annotation: None})
     else:
-        override(cluster, end)
+        cluster.annotate(cluster.slot("host"), {HostRecord.annotation: None})
     cluster.until("the host is off", lambda: cluster.power("host") == "off", step=5)
 
 
@@ -501,7 +499,7 @@ def test_guest_that_starts_with_its_host_is_used_without_delay(cluster, kind):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("dependent", ["wake-only", "reclaimed"])
-def test_power_cut_does_not_wait_for_a_dependent_that_it_cannot_stop(cluster, dependent):
+def test_power_cut_leaves_host_on_for_a_dependent_that_it_cannot_stop(cluster, dependent):
     for pool in ("pool", "hosts"):
         cluster.apply_group(pool, ups=UPS_SPEC)
     add_host(cluster)
@@ -513,7 +511,8 @@ def test_power_cut_does_not_wait_for_a_dependent_that_it_cannot_stop(cluster, de
     if dependent == "reclaimed":
         reclaim(cluster, "m")
     cluster.ups.report(LOW_BATTERY)
-    cluster.until("off", lambda: cluster.power("host") == "off", within=240)
+    cluster.run(600)
+    assert (cluster.commands("host"), reason(cluster, "host")) == (["on"], "DependentRunning")
 
 
 @pytest.mark.exhaustive

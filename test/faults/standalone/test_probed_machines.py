@@ -13,7 +13,7 @@ from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.requests import StoredRequests
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -172,9 +172,12 @@ def test_machine_without_check_or_shutdown_stays_on_and_blocks_no_deletion(clust
     assert cluster.commands() == ["on"]
 
 
-def test_user_powers_off_machine_without_check(cluster):
+def test_only_keep_off_powers_off_machine_without_check(cluster):
     cluster.add_standalone_machine(slot=NO_CHECK)
     cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL))
+    cluster.run(900)
+    assert (cluster.commands(), cluster.claims()) == (["on"], [])
+    cluster.annotate(cluster.slot(), StoredRequests(off=Off()).to_annotation())
     wait_for_status(cluster, "Off")
 
 

@@ -341,6 +341,20 @@ def test_explain_names_the_setting_that_ignores_a_program(cluster):
     ]
 
 
+@pytest.mark.slow
+def test_all_views_show_every_delay_of_a_power_off(cluster):
+    cluster.add_standalone_machine(slot=NO_CHECK)
+    cluster.add_machine("vm", slot={"dependsOn": ["m"]})
+    run_cli(cluster, "claim vm --wait")
+    run_cli(cluster, "keep-off m")
+    cluster.run(20)
+    shown = surfaces(cluster) | {"MQTT": device_messages(Topics("home", "ha", "uid"), device(cluster), None).values()}
+    for view in ("pool", "explain", "page", "MQTT"):
+        text = " ".join(" ".join(shown[view]).split())
+        assert "vm depends on this machine" in text, view
+        assert "only an activity check allows" in text, view
+
+
 def test_report_keeps_address_of_probe_and_masks_its_path():
     handler = {"httpGet": TARGET | {"path": "/health/s3cr3t"}}
     slot = {
@@ -377,7 +391,7 @@ def test_explain_follows_the_chain_between_pod_guest_and_host(cluster):
     assert_prints(cluster, "explain m", r"^m is on .*\(vm\).* vm is on and ready because pod lab/build")
     assert web_detail(cluster).explanation.summary == run_cli(cluster, "explain m").splitlines()[0]
     assert_prints(cluster, "unclaim m --wait", r"still requested by.*depends on it \(vm\)")
-    assert_prints(cluster, "unclaim m --force --timeout 10s", "when it is not in use.*vm depends on this machine")
+    assert_prints(cluster, "unclaim m --force --timeout 10s", "when no guest runs on it.*vm depends on this machine")
     assert_prints(cluster, "explain m", "vm depends on this machine.*because pod lab/build")
 
 
