@@ -53,9 +53,9 @@ def waiting_time(inputs: GuardInput) -> Blocked | None:
 
 
 def owners_boot(inputs: GuardInput) -> Blocked | None:
-    """Leave a machine to the owner who powered it on."""
+    """Leave a machine to the owner who powered it on. A new slot is not drained for that at once."""
     blocked = powered_on_by_owner(inputs)
-    return blocked and replace(blocked, alternative=Alternative.LEAVE_TO_OWNER)
+    return blocked and (never_used(inputs) or replace(blocked, alternative=Alternative.LEAVE_TO_OWNER))
 
 
 def too_many_failures(inputs: GuardInput) -> Blocked | None:

@@ -310,22 +310,13 @@ def test_probe_of_slot_without_driver_is_answered_without_job(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seconds_until_unclaim", [1, pytest.param(60, marks=pytest.mark.matrix)])
-def test_powered_on_machine_that_never_joins_is_reported_as_possibly_hung(redfish_cluster, seconds_until_unclaim):
+def test_powered_on_machine_that_never_joins_is_reported_as_possibly_hung(redfish_cluster):
     redfish_cluster.make_unbootable("m")
     redfish_cluster.call_in_loop(redfish_cluster.simulated_machine("m").press_button)
     redfish_cluster.run(5)
     claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=600)
     assert "already on. The machine may be hung" in redfish_cluster.refetch(claim).status.message
-    redfish_cluster.run(60)
-    assert redfish_cluster.condition(redfish_cluster.slot(), "NeedsHuman").reason == "LeftRunning"
-    assert job_commands(redfish_cluster) == [], "the operator did not power the machine on"
-
-    # Follow the condition's advice: claim the machine, then release that claim.
-    manual = redfish_cluster.create_manual_claim("again")
-    redfish_cluster.run(seconds_until_unclaim)
-    redfish_cluster.delete_claim(manual, "DeletedByHand")
     redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster), within=600)
     assert not redfish_cluster.condition(redfish_cluster.slot(), "NeedsHuman")
 

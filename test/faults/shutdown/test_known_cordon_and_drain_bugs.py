@@ -150,7 +150,7 @@ def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster):
 
 
 @pytest.mark.exhaustive
-def test_running_kubelet_without_node_fails_one_boot_and_recovers_when_user_deletes_claim(cluster):
+def test_running_kubelet_without_node_fails_one_boot_and_recovers_after_a_power_cycle(cluster):
     cluster.add_machine(on=True)
     cluster.until("Node registered", lambda: cluster.node() is not None)
     cluster.kill_operator()
@@ -159,10 +159,6 @@ def test_running_kubelet_without_node_fails_one_boot_and_recovers_when_user_dele
     claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
     assert "did not register" in cluster.refetch(claim).status.message
-    cluster.run(60)
-    assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN).reason == "LeftRunning"
-    assert cluster.power() == "up", "the operator did not power the machine on"
-    cluster.delete_claim(claim, "DeletedByHand")
     cluster.until("off", lambda: cluster.power() == "off", within=300)
     cluster.run_autoscaler(1, 300)
     assert cluster.power() == "up"

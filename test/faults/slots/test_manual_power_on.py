@@ -7,7 +7,7 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.node_agent import KubeletTimings
@@ -138,18 +138,6 @@ def test_machine_that_returns_after_two_shutdowns_gets_condition_and_no_claim(po
     assert not pool.condition(pool.slot(), "PowersOnByItself")
     power_on(pool)
     assert requesting_claims(pool)
-
-
-def test_failed_claim_leaves_machine_on_until_user_deletes_it(cluster):
-    """The machine was already on, for example in a firmware update."""
-    cluster.add_machine(on=True, never_boots=True, slot=redfish_slot_spec("m"))
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=30)
-    cluster.run(30)
-    assert cluster.condition(cluster.slot(), "NeedsHuman").reason == "LeftRunning"
-    assert job_commands(cluster) == []
-    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
-    wait_until_off(cluster, within=30)
 
 
 @pytest.mark.slow
