@@ -108,7 +108,7 @@ def api_denied(inputs: GuardInput) -> Blocked | None:
     message = f"the API server denied the last Job: {sanitize_message(denied.message, _MAX_DENIAL_LENGTH)}"
     # Only a real Job shows whether its pod is allowed, and that requires another drain. A rollback clears `job_name`.
     is_repeat = denied.operation is Operation.SHUTDOWN_NODE and not snapshot.shutdown_record.job_name
-    may_evict = snapshot.is_shed or snapshot.now >= denied.at + _DENIED_DRAIN_PAUSE
+    may_evict = snapshot.now >= denied.at + _DENIED_DRAIN_PAUSE
     if is_repeat and not may_evict and snapshot.needs_drain and not inputs.operator.is_node_empty(snapshot.node_name):
         until = inputs.after(inputs.settings.idle_resync)
         message += (

@@ -242,7 +242,7 @@ def test_deleting_slots_leaves_guest_and_host_on(cluster, kind, deleted):
     add_host(cluster, kind)
     add_guest(cluster)
     start_guest(cluster)
-    cluster.scripts.use["host"].program = "guest 100 is running"
+    cluster.scripts.use["host"].output = "guest: guest 100 is running"
     for name in deleted:
         cluster.client.delete(Node, name, NAMESPACE)
     cluster.run(900)

@@ -247,9 +247,13 @@ def test_shutdown_needs_an_idle_answer(runner, sensor, bmc, state, allows_unreac
     assert bmc.commands() == ([] if answer else ["off"])
 
 
-def test_override_ignores_the_check(runner, sensor, bmc):
+@pytest.mark.parametrize(
+    ("is_host", "result"), [(False, (ExitCode.DONE, None)), (True, (ExitCode.INHIBITED, Activity.GUEST))]
+)
+def test_forced_shutdown_ignores_use_from_an_http_check_except_on_a_host(runner, sensor, bmc, is_host, result):
     sensor.state = lambda: "on"
-    assert shut_down(runner, sensor, bmc, overrides_use=True) == (ExitCode.DONE, None)
+    check = replace(sensor.check(), is_forced=True, is_host=is_host)
+    assert shut_down(runner, sensor, bmc, check=check, overrides_use=True) == result
 
 
 def test_machine_that_is_reported_off_needs_no_answer(runner, sensor, bmc, plug):

@@ -86,6 +86,7 @@ READABLE_STATUS_FIELDS = {
 SINGLE_READER_STATUS_FIELDS = {
     "activations_total": "only a slot that was never used can be adopted",
     "phase": "the ScheduledMachine controller emits an event when its phase changes",
+    "power_off_delays": "the status writer writes it only when it changes",
     "power_state": "the status writer uses it for compare-and-set",
     "target": "the Group controller writes it only when it changes",
     "wake_on_demand": "the wake controller writes it only when it changes",
