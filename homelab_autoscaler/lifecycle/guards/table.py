@@ -89,7 +89,7 @@ GUARDS: Final = (
 
     Guard("The node is protected, or it is not certain which machine or power device this is",
           shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
-    Guard("The machine's owner powered it on",
+    Guard("The machine runs for its owner, who powered it on",
           shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
     Guard("A host, a standalone machine or a machine with an owner does not respond. Any machine stopped responding "
           "while in use, or never booted and cannot be reached. The slot has no shutdown",

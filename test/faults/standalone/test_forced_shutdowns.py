@@ -1,11 +1,15 @@
 """A forced shutdown ignores use, but waits for guests and dependents. See docs/concepts/power-off.md."""
 
+from datetime import timedelta
+
 import pytest
 from virtual.activity import ACTIVITY_CHECK
 from virtual.drivers import redfish_slot_spec
 from virtual.request_hooks import RequestHook, is_job_creation
-from virtual.ups import LOW_BATTERY, UPS_SPEC
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
+from homelab_api import names
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
@@ -165,6 +169,32 @@ def test_forced_job_that_an_inhibitor_refuses_is_not_repeated_at_once(cluster):
     force(cluster)
     cluster.run(60)
     assert [command for command, _, _ in cluster.scripts.runs].count("off") == 1
+
+
+@CAUSES
+def test_forced_shutdown_ignores_the_wait_after_a_return(cluster, cause):
+    claim = start(cluster)
+    until = format_time(cluster.time.now() + timedelta(minutes=10))
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_RETURN_UNTIL: until})
+    cluster.delete_claim(claim, "NodeDeleted")
+    expect_no_power_off(cluster, seconds=60)
+    force(cluster, cause)
+    expect_power_off(cluster)
+
+
+def test_recovery_from_a_power_cut_delays_keep_off_but_not_force(cluster):
+    start(cluster)
+    answer(cluster, GUEST)
+    force(cluster)
+    cluster.run(30)
+    cluster.ups.report(MAINS)
+    cluster.run(10)
+    answer(cluster, "")
+    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    expect_no_power_off(cluster, seconds=60)
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "PowerCut"
+    force(cluster, "force")
+    expect_power_off(cluster)
 
 
 def test_status_lists_every_row_that_applies_and_causes_no_further_writes(cluster):

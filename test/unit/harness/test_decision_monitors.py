@@ -305,10 +305,10 @@ def test_forbidden_shedding_is_detected(history, is_violation):
     violations={
         "claim": ups(HistoryBuilder(), "Shedding").claim("c"),
         "shutdown": shut_down(ups(shed(boot(HistoryBuilder())), "Recovering")),
+        "shutdown for a user": shut_down(ups(unclaim(boot(HistoryBuilder())), "Recovering")),
     },
     valid={
         "claim on battery": ups(HistoryBuilder(), "OnBattery").claim("c"),
-        "shutdown for a user": shut_down(ups(unclaim(boot(HistoryBuilder())), "Recovering")),
     },
 )
 def test_claim_or_shutdown_before_resume_is_detected(history, is_violation):

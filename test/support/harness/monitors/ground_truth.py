@@ -31,6 +31,7 @@ from harness.monitors.base import (
     starts_deletion,
 )
 from harness.monitors.schedules import WindowTracker
+from harness.monitors.user_requests import read_record
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_autoscaler.slot.freeze import Freeze
@@ -288,6 +289,12 @@ def ups_state(slot: str, state: ReplayState) -> str:
 def is_shed(slot: str, state: ReplayState) -> bool:
     """Return whether the slot's pool was shed and has not resumed."""
     return ups_state(slot, state) in {"Shedding", "Recovering"}
+
+
+def is_forced_off(slot: str, state: ReplayState) -> bool:
+    """Return whether `--force`, a kill switch or a power cut forces the slot's shutdown."""
+    off = read_record(state.objects.get(("slot", slot))).off
+    return bool(off and off.forced_at) or has_kill_switch(slot, state) or ups_state(slot, state) == "Shedding"
 
 
 def is_start_blocked_by_ups(slot: str, state: ReplayState) -> bool:

@@ -24,7 +24,7 @@ from harness.monitors.base import (
     requests_machine,
     unsuspended_job,
 )
-from harness.monitors.ground_truth import has_kill_switch, is_frozen, is_shed, is_start_blocked_by_ups, is_wake
+from harness.monitors.ground_truth import has_kill_switch, is_forced_off, is_frozen, is_start_blocked_by_ups, is_wake
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
@@ -181,7 +181,7 @@ def _why_no_wake(slot: str, at: datetime, state: ReplayState) -> str:
 class BoundedCommands(Monitor):
     """Limits hold for startup attempts, machines on per pool, power-ons per claim and shutdowns per hour.
 
-    Once the hourly shutdown limit is reached, the next shutdown must wait for the flapping pause or for a power cut.
+    Once the hourly shutdown limit is reached, the next shutdown must be forced, or wait for the flapping pause.
     """
 
     guarantee = "S6"
@@ -208,7 +208,7 @@ class BoundedCommands(Monitor):
             recent = [at for name, at in shutdowns.items() if at > entry.at - window and not sent_nothing(name, state)]
             shutdowns[job["metadata"]["name"]] = entry.at
             in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.shutdown_pause)
-            if len(recent) >= settings.flapping_limit and in_pause and not is_shed(job_slot(job), state):
+            if len(recent) >= settings.flapping_limit and in_pause and not is_forced_off(job_slot(job), state):
                 yield f"slot {job_slot(job)} was asked to stop {len(recent) + 1} times within {window}"
         if isinstance(entry, PowerCommand) and entry.command == "on" and entry.sender != MANUAL_SENDER:
             startups = (command for command in state.commands if command.command == "on")

@@ -19,7 +19,7 @@ from harness.monitors.base import (
     reclaims,
     unsuspended_job,
 )
-from harness.monitors.ground_truth import is_shed
+from harness.monitors.ground_truth import is_forced_off
 from harness.record import ObjectChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
@@ -61,7 +61,7 @@ class NoPowerCommandAfterReclaimRequest(Monitor):
 
 
 class NoPowerOffDuringReturnGrace(Monitor):
-    """A returned machine is not powered off during its grace period, unless its claim is deleted or it is shed."""
+    """A returned machine is not powered off during its grace period, unless its claim is deleted or that is forced."""
 
     guarantee = "R2"
 
@@ -74,7 +74,7 @@ class NoPowerOffDuringReturnGrace(Monitor):
             job is not None
             and job_type(job) == names.JOB_TYPE_SHUTDOWN
             and _is_in_return_grace(job_slot(job), entry.at, state)
-            and not is_shed(job_slot(job), state)
+            and not is_forced_off(job_slot(job), state)
         ):
             self._unsuspended_during_grace.add(job["metadata"]["name"])
         if (

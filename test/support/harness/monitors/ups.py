@@ -14,7 +14,14 @@ from harness.monitors.base import (
     requests_machine,
 )
 from harness.monitors.decisions import UnsuspendMonitor
-from harness.monitors.ground_truth import GroundTruthMonitor, is_frozen, is_on_battery, is_shed, ups_state
+from harness.monitors.ground_truth import (
+    GroundTruthMonitor,
+    is_forced_off,
+    is_frozen,
+    is_on_battery,
+    is_shed,
+    ups_state,
+)
 from harness.monitors.user_requests import read_record, sources_of
 from harness.record import ObjectChange
 from homelab_api import names
@@ -46,7 +53,7 @@ class ShedsOnlyWhatItMay(GroundTruthMonitor):
 
 
 class NoClaimOrShutdownBeforeResume(UnsuspendMonitor):
-    """The operator creates no claim for a shed pool. Once power is back, it powers off a machine only for a user."""
+    """The operator creates no claim for a shed pool. Once power is back, only a forced shutdown powers one off."""
 
     guarantee = "U2"
 
@@ -59,7 +66,7 @@ class NoClaimOrShutdownBeforeResume(UnsuspendMonitor):
     def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
         slot = job_slot(job)
         is_recovering = ups_state(slot, state) == "Recovering" and not is_on_battery(slot, at, state)
-        if is_recovering and job_type(job) == names.JOB_TYPE_SHUTDOWN and not self.is_power_off_ordered(slot, state):
+        if is_recovering and job_type(job) == names.JOB_TYPE_SHUTDOWN and not is_forced_off(slot, state):
             yield f"Job {job['metadata']['name']} was unsuspended although power is back"
 
 
