@@ -68,8 +68,6 @@ class TakeBack:
     def is_deleted_by_user(self) -> bool:
         """Whether a user has deleted the claim, so that the machine powers off unless a user requests it again."""
         claim, boot = self.claim, Boot.read(self.slot)
-        if self._command.last_heartbeat and not boot.claim_uid:
-            return False  # The device has confirmed the power-off.
         # A pending shutdown without a claim means that a user has force-deleted the claim.
         return is_deleted_by_user(claim) if claim else has_orphaned_shutdown(boot, self.claims)
 

@@ -86,5 +86,6 @@ def _may_keep_on(inputs: RequestInput) -> bool:
     snapshot, boot = inputs.snapshot, inputs.snapshot.boot
     if snapshot.live_claim is not None:
         return True
-    is_starting = snapshot.is_running and boot.since and snapshot.now - boot.since < _NODE_STARTUP_WAIT
-    return not boot.is_owners and (snapshot.is_usable or bool(is_starting))
+    is_starting = boot.since and snapshot.now - boot.since < _NODE_STARTUP_WAIT
+    may_serve = snapshot.is_running and (is_starting or snapshot.node is None)  # Only a Node has to accept pods.
+    return not boot.is_owners and (snapshot.is_usable or bool(may_serve))

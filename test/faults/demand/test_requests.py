@@ -141,8 +141,8 @@ def test_boot_waits_for_the_heartbeat_after_ssh_and_for_ten_seconds_after_a_rela
     cluster.add_machine("a", slot=slot, boot_seconds=5, stop_seconds=1)
     cluster.set_power_script("on", "a")
     cluster.set_power_script("off", "a", seconds=3, result=PowerResult(power_state="off"))
-    cluster.delete_claim(cluster.claim_and_wait_until_ready("a"), Reason.DELETED_BY_HAND)
-    cluster.run(1)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready("a"), Reason.IDLE)
+    cluster.run(2)
     create_pending_pod(cluster.client, "p")
     wait_for_shutdown_job(cluster)
     assert earliest <= cluster.until("the boot", lambda: cluster.commands("a") == ["on", "off", "on"]) <= latest

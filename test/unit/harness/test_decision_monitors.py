@@ -5,7 +5,6 @@ from harness.monitors.decisions import (
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
     NoPowerCycleWhileRequested,
-    NoPowerOffForFailedClaim,
     NoPowerOffUnderOwner,
     NoReclaimWithoutPowerButton,
 )
@@ -112,18 +111,6 @@ def cases(violations, valid):
         for name, history in histories.items()
     ]
     return pytest.mark.parametrize(("history", "is_violation"), params)
-
-
-@cases(
-    violations={"adoption fails": shut_down(fail(press_button(HistoryBuilder()).claim("c", "pending")))},
-    valid={
-        "own boot fails": shut_down(fail(boot(HistoryBuilder()))),
-        "adopted claim is released": shut_down(release(use(press_button(HistoryBuilder()).claim("c")))),
-        "machine returns after the failure": shut_down(press_button(fail(use(HistoryBuilder().claim("c"))))),
-    },
-)
-def test_power_off_after_failed_claim_is_detected(history, is_violation):
-    assert detects(NoPowerOffForFailedClaim, history) == is_violation
 
 
 @cases(
@@ -318,10 +305,10 @@ def test_forbidden_shedding_is_detected(history, is_violation):
     violations={
         "claim": ups(HistoryBuilder(), "Shedding").claim("c"),
         "shutdown": shut_down(ups(shed(boot(HistoryBuilder())), "Recovering")),
+        "shutdown for a user": shut_down(ups(unclaim(boot(HistoryBuilder())), "Recovering")),
     },
     valid={
         "claim on battery": ups(HistoryBuilder(), "OnBattery").claim("c"),
-        "shutdown for a user": shut_down(ups(unclaim(boot(HistoryBuilder())), "Recovering")),
     },
 )
 def test_claim_or_shutdown_before_resume_is_detected(history, is_violation):

@@ -1697,15 +1697,6 @@ spec:
     - expression: '!(''infra.homecluster.dev/host-record'' in variables.after) || ''infra.homecluster.dev/host-record'' in variables.before && variables.before[''infra.homecluster.dev/host-record''] == variables.after[''infra.homecluster.dev/host-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/host-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim'' in variables.before && variables.before[''infra.homecluster.dev/last-reclaim''] == variables.after[''infra.homecluster.dev/last-reclaim'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/last-reclaim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/maintenance-record'' in variables.after) || ''infra.homecluster.dev/maintenance-record'' in variables.before && variables.before[''infra.homecluster.dev/maintenance-record''] == variables.after[''infra.homecluster.dev/maintenance-record'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/maintenance-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/moved-pods'' in variables.after) || ''infra.homecluster.dev/moved-pods'' in variables.before && variables.before[''infra.homecluster.dev/moved-pods''] == variables.after[''infra.homecluster.dev/moved-pods'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/moved-pods. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/power-devices'' in variables.after) || ''infra.homecluster.dev/power-devices'' in variables.before && variables.before[''infra.homecluster.dev/power-devices''] == variables.after[''infra.homecluster.dev/power-devices'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/power-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
@@ -1717,9 +1708,6 @@ spec:
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/rollout-record'' in variables.after) || ''infra.homecluster.dev/rollout-record'' in variables.before && variables.before[''infra.homecluster.dev/rollout-record''] == variables.after[''infra.homecluster.dev/rollout-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/rollout-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices'' in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/shutdown-progress'' in variables.after) || ''infra.homecluster.dev/shutdown-progress'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-progress''] == variables.after[''infra.homecluster.dev/shutdown-progress'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-progress. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'

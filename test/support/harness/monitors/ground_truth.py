@@ -31,6 +31,7 @@ from harness.monitors.base import (
     starts_deletion,
 )
 from harness.monitors.schedules import WindowTracker
+from harness.monitors.user_requests import read_record
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_autoscaler.slot.freeze import Freeze
@@ -65,7 +66,6 @@ class MachineFacts:
         power_off_ordered: A user deleted the last claim, or ended it with *off*, a power test or the kill switch.
         was_used: The slot has had a claim or a reclaim.
         failed_startup: The last claim failed before it was ready.
-        failed_while_running: The last claim failed although its node was Ready.
     """
 
     powered_on_by_operator: bool = False
@@ -80,7 +80,6 @@ class MachineFacts:
     power_off_ordered: bool = False
     was_used: bool = False
     failed_startup: bool = False
-    failed_while_running: bool = False
 
 
 class GroundTruthMonitor(Monitor):
@@ -102,7 +101,7 @@ class GroundTruthMonitor(Monitor):
         elif isinstance(entry, PowerChange):
             if entry.power == "off":
                 facts = self.facts[entry.machine]
-                facts.had_owner = facts.failed_while_running = False
+                facts.had_owner = False
         elif entry.kind == "node":
             self._on_node(entry, state)
         elif entry.kind == "claim":
@@ -166,7 +165,6 @@ class GroundTruthMonitor(Monitor):
             was_ready = node_ready(slot, state) == "True" or any(map(_is_idle, state.claims(slot)))
             facts.claimed_while_ready = was_ready and _is_last_command_manual(slot, state)
             facts.power_off_ordered = facts.failed_startup = False
-            facts.failed_while_running = False
         elif not requests_machine(entry.before):
             return
         elif starts_deletion(entry) and is_by_operator(entry, state) and is_required_off(slot, entry.at, state):
@@ -175,7 +173,6 @@ class GroundTruthMonitor(Monitor):
             facts.power_off_ordered |= annotations(claim).get(names.ANNOTATION_END_REASON) not in _AUTOSCALER_REASONS
         elif phase(claim) == "failed" and claim["status"].get("reason") not in {"Superseded", "EmergencyReclaim"}:
             facts.failed_startup = phase(entry.before) != "ready"
-            facts.failed_while_running = state.power.get(slot) == "up" and node_ready(slot, state) == "True"
 
     def _on_schedule(self, entry: ObjectChange, state: ReplayState) -> None:
         spec = (entry.after or entry.before or {})["spec"]
@@ -292,6 +289,12 @@ def ups_state(slot: str, state: ReplayState) -> str:
 def is_shed(slot: str, state: ReplayState) -> bool:
     """Return whether the slot's pool was shed and has not resumed."""
     return ups_state(slot, state) in {"Shedding", "Recovering"}
+
+
+def is_forced_off(slot: str, state: ReplayState) -> bool:
+    """Return whether `--force`, a kill switch or a power cut forces the slot's shutdown."""
+    off = read_record(state.objects.get(("slot", slot))).off
+    return bool(off and off.forced_at) or has_kill_switch(slot, state) or ups_state(slot, state) == "Shedding"
 
 
 def is_start_blocked_by_ups(slot: str, state: ReplayState) -> bool:

@@ -84,7 +84,7 @@ class StandaloneHousehold(Household):
     def _answer_check(self, computer: Computer, command: str) -> str | None:
         answer = super()._answer_check(computer, command)
         has_guest = computer.foreign_guest_since is not None or any(guest.machine.is_on for guest in computer.guests)
-        return "in use: guest 101 is running" if has_guest and not computer.check_failed else answer
+        return "guest: guest 101 is running" if has_guest and not computer.check_failed else answer
 
     def _pod_template(self, kind: str, computer: Computer, **pod: Any) -> tuple[str, JsonObject]:
         """A pod for a standalone machine runs on any node. It mounts a share, or has the annotation."""
