@@ -17,8 +17,8 @@ from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import ADOPTION, FROM_USERS, POWER_TEST, SCRIPT, SOURCES
 from homelab_autoscaler.claim.stored_requests import current_requests
-from homelab_autoscaler.lifecycle.requests import MachineRequest
-from homelab_autoscaler.lifecycle.snapshot_readers import claims_of
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import claims_of
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, MAX_SCRIPTS, Off, On, StoredRequests, why_unreadable

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import slot_of_scheduled_machine
 from homelab_autoscaler.runtime import ApiError, KindNotServedError, get_or_none
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule, SlotSchedules

@@ -13,8 +13,8 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.lifecycle.shutdown.eviction import list_unfinished_pods, needs_ejection, needs_eviction
-from homelab_autoscaler.lifecycle.slot_objects import recorded_node_name
+from homelab_autoscaler.lifecycle.drain.eviction import list_unfinished_pods, needs_ejection, needs_eviction
+from homelab_autoscaler.lifecycle.observation.slot_objects import recorded_node_name
 from homelab_autoscaler.runtime import ApiError, Client, ForbiddenError
 from homelab_autoscaler.runtime.client import NO_RETRY
 from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import (

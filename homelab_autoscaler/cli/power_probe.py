@@ -12,7 +12,7 @@ from homelab_api import names
 from homelab_api.conditions import Severity, find_condition
 from homelab_api.v2alpha1 import Node, SlotCondition, SlotPhase
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS
-from homelab_autoscaler.lifecycle.power_status.probes import is_debug_request, probe_job_name, probe_type_prefix
+from homelab_autoscaler.lifecycle.probes import is_debug_request, probe_job_name, probe_type_prefix
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord, ProbeResult
 

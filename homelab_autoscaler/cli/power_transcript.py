@@ -13,7 +13,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.core import Pod
 from homelab_autoscaler.cli.power_probe import probe_in_all_namespaces
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
-from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
+from homelab_autoscaler.lifecycle.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
 from homelab_autoscaler.power.request import CONTAINER
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 

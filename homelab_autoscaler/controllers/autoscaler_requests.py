@@ -8,8 +8,8 @@ from homelab_api import names
 from homelab_autoscaler.claim.sources import AUTOSCALER, has_idle_timeout_ended, is_in_target
 from homelab_autoscaler.claim.stored_requests import SCALE_DOWN_REASONS
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle.hosts import claim_created_for
-from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
+from homelab_autoscaler.lifecycle.rules.hosts import claim_created_for
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
 from homelab_autoscaler.maintenance.plan import is_at_max_size
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from homelab_api import names
 from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
-from homelab_autoscaler.lifecycle.requests import RequestInput, ScheduleLookup, SourceRow
+from homelab_autoscaler.lifecycle.rules.requests import RequestInput, ScheduleLookup, SourceRow
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group
     from homelab_api.v2alpha1.probe import Probe, ProbeStatus
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer

@@ -23,9 +23,10 @@ from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
-from homelab_autoscaler.lifecycle import activity, events
-from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules.mass_failure import detect_mass_failure, pool_claims
 from homelab_autoscaler.maintenance.conditions import invalid_spec_conditions
 from homelab_autoscaler.phase.history import has_booted_after
 from homelab_autoscaler.phase.observation import observe

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from homelab_api import names
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.claim.attempts import needs_summary
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT, node_name_of_slot
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT, node_name_of_slot
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.runtime.controller.predicate import any_of, changed
 from homelab_autoscaler.slot.depends_on import INDEX_HOST
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
-    from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
+    from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
+    from homelab_autoscaler.lifecycle.observation.identity import IdentityChangeTracker
 
 T = TypeVar("T")
 

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _DRIFT_BURST: Final = 10
 _DRIFT_INTERVAL_SECONDS: Final = 30

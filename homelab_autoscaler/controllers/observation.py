@@ -15,7 +15,7 @@ from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.energy.accounting import power_unknown_since
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Lister
 
 INDEX_PROVIDER_ID: Final = "provider-id"

@@ -13,7 +13,7 @@ from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_api.v2alpha1.probe import Probe, ProbeState, ProbeStatus
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:

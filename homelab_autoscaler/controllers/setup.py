@@ -22,16 +22,14 @@ from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.sources import source_table
 from homelab_autoscaler.controllers.transforms import trim_job, trim_node
 from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN, lan_of_node
-from homelab_autoscaler.lifecycle.node.identity import (
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
+from homelab_autoscaler.lifecycle.observation.identity import (
     INDEX_RECORDED_IDENTITY,
     INDEX_REPORTED_ID,
     recorded_identity_index_keys,
     reported_id_index_keys,
 )
-from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-from homelab_autoscaler.lifecycle.power_status.condition import INDEX_DEVICE, devices_of_job
-from homelab_autoscaler.lifecycle.power_status.probes import INDEX_PROBE_SLOT
-from homelab_autoscaler.lifecycle.snapshot_readers import (
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
     INDEX_GROUP,
     INDEX_MACHINE_NODE,
     INDEX_NODE_NAME,
@@ -44,6 +42,8 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_job,
     slot_of_scheduled_machine,
 )
+from homelab_autoscaler.lifecycle.power_status.condition import INDEX_DEVICE, devices_of_job
+from homelab_autoscaler.lifecycle.probes import INDEX_PROBE_SLOT
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache

@@ -1,4 +1,4 @@
-"""The table of sources: one function for each way in which a machine is requested. See `lifecycle/requests.py`."""
+"""The table of sources: one function for each way to request a machine. See `lifecycle/rules/requests.py`."""
 
 from __future__ import annotations
 
@@ -8,9 +8,13 @@ from typing import TYPE_CHECKING
 from homelab_autoscaler.controllers.autoscaler_requests import autoscaler_requests, busy_node_requests
 from homelab_autoscaler.demand.idle import pod_requests
 from homelab_autoscaler.demand.rollout.requests import rollout_requests
-from homelab_autoscaler.lifecycle.hosts import dependency_requests
-from homelab_autoscaler.lifecycle.requests import SourceRow
-from homelab_autoscaler.lifecycle.user_requests import manual_power_on_requests, power_test_requests, stored_requests
+from homelab_autoscaler.lifecycle.rules.hosts import dependency_requests
+from homelab_autoscaler.lifecycle.rules.requests import SourceRow
+from homelab_autoscaler.lifecycle.rules.user_requests import (
+    manual_power_on_requests,
+    power_test_requests,
+    stored_requests,
+)
 from homelab_autoscaler.maintenance.plan import maintenance_requests, upgrade_requests
 from homelab_autoscaler.schedule.backend.slot import window_requests
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import NodeInfo, NodeStatus
 from homelab_api.core.node import INTERNAL_IP
-from homelab_autoscaler.lifecycle.node.powered_off import SUSPENDED
+from homelab_autoscaler.lifecycle.powered_off import SUSPENDED
 from homelab_autoscaler.power.request import ENV_REQUEST
 from homelab_autoscaler.slot.job_identity import IDENTITY_ENV_VARS
 

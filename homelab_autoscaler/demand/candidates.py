@@ -29,7 +29,7 @@ from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.shutdown_wait import ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import settled_at
-from homelab_autoscaler.lifecycle.node.outdated import is_outdated
+from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
 from homelab_autoscaler.phase import has_lasting_cordon, observed_power, unusable_reason
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache

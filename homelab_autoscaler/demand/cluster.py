@@ -25,7 +25,7 @@ from homelab_autoscaler.demand.pod_fit.devices import Devices
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.volumes import Storage
-from homelab_autoscaler.lifecycle.snapshot_readers import (
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
     group_of_slot,
     node_name_of_slot,
     slot_of_claim,

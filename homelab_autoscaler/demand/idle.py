@@ -45,10 +45,10 @@ from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import BlockingPod, is_lasting, is_workload
-from homelab_autoscaler.lifecycle import activity
-from homelab_autoscaler.lifecycle.hosts import claim_created_for
-from homelab_autoscaler.lifecycle.pause import unusable_node_wait
-from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
+from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules.hosts import claim_created_for
+from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.phase.observation import observe

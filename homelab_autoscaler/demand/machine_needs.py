@@ -12,7 +12,7 @@ from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.usage import BlockingPod, is_workload
 from homelab_autoscaler.energy.accounting import power_unknown_since
-from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
+from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.slot.boot_record import Boot, has_orphaned_shutdown
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.machine_addresses import hosts_of

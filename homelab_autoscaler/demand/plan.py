@@ -41,7 +41,7 @@ from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCaus
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.demand.upcoming import find_feature_wait
-from homelab_autoscaler.lifecycle.requests import MachineRequest
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.ignored_pods import is_ignored

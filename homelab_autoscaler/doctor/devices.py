@@ -13,7 +13,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1.node import MeterRecord
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps, meter_ids, wake_on_lan_mac
-from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import slot_of_scheduled_machine
 from homelab_autoscaler.phase.observation import observe_probe
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity

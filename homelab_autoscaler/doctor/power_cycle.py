@@ -21,7 +21,7 @@ from homelab_autoscaler.demand.machine_needs import MachineNeeds
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.doctor.pool import slow_boot_advice
 from homelab_autoscaler.install.roles import MANAGER
-from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
+from homelab_autoscaler.lifecycle.drain.eviction import needs_eviction
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
 from homelab_autoscaler.slot.depends_on import HostRecord, find_dependents
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type

@@ -10,31 +10,31 @@ from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.lifecycle.api_errors import observe_response
-from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
+from homelab_autoscaler.lifecycle.drain.drainer import ShutdownDrainer
+from homelab_autoscaler.lifecycle.drain.eviction import PodEvictor
+from homelab_autoscaler.lifecycle.drain.node_deletion import NodeDeleter
+from homelab_autoscaler.lifecycle.drain.volumes import VolumeReader
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.job_stopper import JobStopper
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
-from homelab_autoscaler.lifecycle.jobs.stopper import JobStopper
 from homelab_autoscaler.lifecycle.lock import SlotLocks
-from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.node.retention import NodeRetention
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-from homelab_autoscaler.lifecycle.power_status.condition import PowerConditionTracker
-from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
-from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
-from homelab_autoscaler.lifecycle.shutdown.node_deletion import NodeDeleter
-from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
-from homelab_autoscaler.lifecycle.snapshot_readers import (
+from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
+from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
+from homelab_autoscaler.lifecycle.observation.identity import IdentityChecker
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
     INDEX_NODE_NAME,
     CachedSnapshotReader,
     ProbedSlots,
     UncachedSnapshotReader,
 )
-from homelab_autoscaler.lifecycle.startup.overdue import OverdueStartups
-from homelab_autoscaler.lifecycle.startup.unlaunched import UnlaunchedStartups
+from homelab_autoscaler.lifecycle.power_status.condition import PowerConditionTracker
+from homelab_autoscaler.lifecycle.rules.overdue import OverdueStartups
+from homelab_autoscaler.lifecycle.rules.unlaunched import UnlaunchedStartups
 from homelab_autoscaler.lifecycle.status.metering import Metering
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.slot.node_protection import NodeProtection
@@ -46,8 +46,8 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.api_errors import LastError
     from homelab_autoscaler.lifecycle.guards.base import DeniedJob
-    from homelab_autoscaler.lifecycle.requests import ScheduleLookup, SourceRow
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.rules.requests import ScheduleLookup, SourceRow
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
     from homelab_autoscaler.settings import Settings
 

@@ -35,20 +35,20 @@ import structlog
 from transitions import Machine
 
 from homelab_autoscaler import phase
-from homelab_autoscaler.lifecycle.jobs.unsuspend import stop_orphaned_pods
+from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.operation.unsuspend import stop_orphaned_pods
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
 from homelab_autoscaler.lifecycle.startup import readiness
-from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import MachineState, Operation
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
 

@@ -20,7 +20,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.runtime import ConflictError, JsonPatch, NotFoundError, PatchTestError, patch_metadata
+from homelab_autoscaler.runtime import (
+    ConflictError,
+    JsonPatch,
+    NotFoundError,
+    PatchTestError,
+    get_or_none,
+    patch_metadata,
+)
 from homelab_autoscaler.slot.lock import LockKind, SlotLock, first_seen_annotation, lease_annotation, read_lock
 
 if TYPE_CHECKING:
@@ -195,13 +202,9 @@ class SlotLocks:
             metadata["finalizers"] = list(finalizers)
         return patch_metadata(self._client, slot, metadata)
 
-    def refresh_slot(self, slot: Node) -> Node:
-        """Read the slot from the API server, to get a current resourceVersion for a write.
-
-        Raises:
-            NotFoundError: The slot no longer exists.
-        """
-        return self._client.get(Node, slot.name, slot.namespace)
+    def latest_slot(self, slot: Node) -> Node:
+        """Read the slot uncached, so that a write undoes no change that the cache lacks. If it is gone, return it."""
+        return get_or_none(self._client, Node, slot.name, slot.namespace) or slot
 
     def renew(self, slot: Node, kind: LockKind) -> None:
         """Renew the lock of a running operation after half its timeout, or acquire it if allowed.

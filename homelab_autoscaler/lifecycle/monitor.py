@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler import phase
 from homelab_autoscaler.lifecycle.fsm import end_operation
+from homelab_autoscaler.lifecycle.operation.transition import OperationEnd
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
-from homelab_autoscaler.lifecycle.transition import OperationEnd
 from homelab_autoscaler.phase import MachineState, has_duplicate_claims
 
 if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
 def monitor_operation(deps: Dependencies, namespace: str, name: str) -> datetime | None:

@@ -14,7 +14,7 @@ from homelab_autoscaler.maintenance.plan import validate_maintenance
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _BOOT_FAILURES: Final = STARTUP_FAILURES - {Reason.SLOT_LOCKED}
 

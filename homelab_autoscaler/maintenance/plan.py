@@ -17,8 +17,8 @@ from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstac
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.claim.ranking import locked_until
 from homelab_autoscaler.claim.sources import BACKGROUND, MAINTENANCE, is_background, is_in_target, source_of
-from homelab_autoscaler.lifecycle.hosts import claim_created_for
-from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
+from homelab_autoscaler.lifecycle.rules.hosts import claim_created_for
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from homelab_api.v2alpha1 import Group
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.settings import Settings
 

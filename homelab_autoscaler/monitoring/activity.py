@@ -19,7 +19,7 @@ from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS
 from homelab_autoscaler.claim.transitions import LEGAL_TRANSITIONS
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, identify_job, slot_of_probe
 from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand

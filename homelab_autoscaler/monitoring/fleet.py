@@ -15,9 +15,9 @@ from prometheus_client.registry import Collector
 
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase, UpsState
-from homelab_autoscaler.lifecycle.activity import reported_wait
-from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
+from homelab_autoscaler.lifecycle.powered_off import is_suspended
+from homelab_autoscaler.lifecycle.rules.activity import reported_wait
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS

@@ -22,9 +22,9 @@ from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import join_first
 from homelab_api.v2alpha1 import Reason, ReclaimCondition
+from homelab_autoscaler.lifecycle.drain.volumes import VolumeReader
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 from homelab_autoscaler.reclaim.steps import Step, StepRunner, is_stale_read
 from homelab_autoscaler.runtime import ApiError, InvalidError
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import NodeReclaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 
 EJECT_TIMEOUT: Final = 30.0

@@ -20,8 +20,8 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
-from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.lifecycle.status.conditions import job_cannot_start
+from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.rules.conditions import job_cannot_start
 from homelab_autoscaler.runtime import patch_metadata, reread
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import job_type
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import MinimalPodSpec, Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _MAX_ATTEMPTS: Final = 3
 _RETRY_DELAY: Final = timedelta(minutes=1)

@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
-from homelab_autoscaler.lifecycle.boot import Records
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_patch
+from homelab_autoscaler.lifecycle.observation.boot import Records
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, patch_metadata
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client
 
 _SAME_RETURN_WINDOW: Final = timedelta(minutes=1)

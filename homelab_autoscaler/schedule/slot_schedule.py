@@ -13,8 +13,8 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import Mode
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.sources import FROM_USERS, SCHEDULE, current_sources
-from homelab_autoscaler.lifecycle.requests import ScheduleLookup
-from homelab_autoscaler.lifecycle.slot_objects import effective_schedule, is_on_demand_outside_windows
+from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule, is_on_demand_outside_windows
+from homelab_autoscaler.lifecycle.rules.requests import ScheduleLookup
 from homelab_autoscaler.schedule.grace import drain_timeout
 from homelab_autoscaler.util.time_zones import format_in_zone
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
 ON_DEMAND_UNTIL_THEN: Final = "meanwhile, the machine is on demand"

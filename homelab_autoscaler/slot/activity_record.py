@@ -1,4 +1,4 @@
-"""The answers of a slot's activity check. `lifecycle/activity.py` decides what they mean for a power-off."""
+"""The answers of a slot's activity check. `lifecycle/rules/activity.py` decides what they mean for a power-off."""
 
 from __future__ import annotations
 

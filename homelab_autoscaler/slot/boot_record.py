@@ -1,4 +1,4 @@
-"""The record of a machine's latest boot. `lifecycle/boot.py` has the rules that change it.
+"""The record of a machine's latest boot. `lifecycle/observation/boot.py` has the rules that change it.
 
 A missing heartbeat does not prove that a machine is off, because it may still be booting. So before each startup, the
 record names the claim that the startup is for. The machine then has a *pending shutdown*, even if a user deletes that

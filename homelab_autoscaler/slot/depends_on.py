@@ -1,4 +1,4 @@
-"""The graph of `spec.dependsOn`. A *dependent* lists its *hosts* there. `lifecycle/hosts.py` has the rules."""
+"""The graph of `spec.dependsOn`. A *dependent* lists its *hosts* there. `lifecycle/rules/hosts.py` has the rules."""
 
 from __future__ import annotations
 

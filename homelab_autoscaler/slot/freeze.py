@@ -4,7 +4,7 @@ A user freezes a pool with an annotation on its Group. The annotation includes t
 freezes the pool until it is fixed or removed, because the user may be about to cut the power or open a machine. A pool
 is also frozen while its Group has a setting that only a newer version of the operator supports.
 
-`lifecycle/pause.py` pauses the timers of claims during a freeze. See docs/design/state-machine.md.
+`lifecycle/rules/pause.py` pauses the timers of claims during a freeze. See docs/design/state-machine.md.
 """
 
 from __future__ import annotations

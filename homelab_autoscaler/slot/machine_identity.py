@@ -1,4 +1,4 @@
-"""A machine's hardware IDs. `lifecycle/node/identity.py` has the rules that use them."""
+"""A machine's hardware IDs. `lifecycle/observation/identity.py` has the rules that use them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The record of a pause of a claim's timers. `lifecycle/pause.py` has the rules that change it."""
+"""The record of a pause of a claim's timers. `lifecycle/rules/pause.py` has the rules that change it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The record of a slot's probes. `lifecycle/power_status/probes.py` has the rules that change it."""
+"""The record of a slot's probes. `lifecycle/probes.py` has the rules that change it."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from homelab_autoscaler.phase import Operation
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.guards.base import OperatorState
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 

@@ -12,10 +12,10 @@ from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.lifecycle.jobs.pod_problems import describe_exit, redact_command_line
-from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
-from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name
-from homelab_autoscaler.lifecycle.snapshot_readers import read_heartbeat
+from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
+from homelab_autoscaler.lifecycle.observation.identity import IdentityChecker
+from homelab_autoscaler.lifecycle.observation.slot_objects import claim_if_responsible, recorded_node_name
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import read_heartbeat
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ApiError, Client, Clock
@@ -37,7 +37,7 @@ from homelab_autoscaler.views.ups import ups_report
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.machine import MachineObjects

@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_autoscaler.lifecycle.slot_objects import recorded_node_name
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-from homelab_autoscaler.lifecycle.snapshot_readers import (
+from homelab_autoscaler.lifecycle.observation.slot_objects import recorded_node_name
+from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
     node_name_of_slot,
     slot_of_claim,
     slot_of_job,

@@ -12,7 +12,7 @@ from homelab_autoscaler.views.models import MaintenanceReport
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 

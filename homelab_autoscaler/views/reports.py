@@ -16,8 +16,8 @@ from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze

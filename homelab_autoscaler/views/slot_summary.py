@@ -15,11 +15,11 @@ from homelab_api.v2alpha1 import DisplayStatus, Group, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.claim.wording import describe_state, is_failure
-from homelab_autoscaler.lifecycle import activity
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
-from homelab_autoscaler.lifecycle.standalone import LEFT_ON
-from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
+from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules.conditions import STILL_REQUESTED
+from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -38,7 +38,7 @@ from homelab_autoscaler.views.ups import is_shed
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.views.models import IdleReport, MaintenanceReport
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 

@@ -16,7 +16,7 @@ from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.lifecycle.snapshot_readers import (
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
     INDEX_GROUP,
     INDEX_NODE_NAME,
     INDEX_SCHEDULED_SLOT,

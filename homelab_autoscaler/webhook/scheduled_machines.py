@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.spotschedules.v1alpha1 import TimeBasedSpotSchedule
-from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
+from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec, validate_windows
 from homelab_autoscaler.schedule.shipped.time_based import empty_list_warnings

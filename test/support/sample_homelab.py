@@ -19,7 +19,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL, SCRIPT, WAKE_ON_DEMAND
 from homelab_autoscaler.cli.connection import connected
-from homelab_autoscaler.lifecycle.requests import MachineRequest
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.requests import On, StoredRequests

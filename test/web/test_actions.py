@@ -20,7 +20,7 @@ from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.claim.sources import MANUAL, SCRIPT
 from homelab_autoscaler.cli.connection import connected
-from homelab_autoscaler.lifecycle.requests import MachineRequest
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import Off, On, StoredRequests

@@ -13,7 +13,7 @@ from rich.console import Console
 from sample_homelab import ZONE
 
 from homelab_autoscaler.claim.sources import MANUAL
-from homelab_autoscaler.lifecycle.requests import MachineRequest
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
 from homelab_simulation.demo.scenarios.base import ScenarioOptions

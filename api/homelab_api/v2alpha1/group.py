@@ -76,7 +76,7 @@ class ManualPowerOn(KubeModel):
     """What happens to a machine without an owner that is powered on manually."""
 
     keep_for: Annotated[Duration | None, POSITIVE_DURATION, max_duration("30d")] = None
-    """Keep the machine on for this time, at most 30d. With an activity check or a probe, the idle timeout is the minimum."""
+    """Keep the machine on for this time, at most 30d. With a check or a probe, the idle timeout is the minimum."""
 
 
 # A CEL expression that is true if the variable `taint` is not one of the pool's readiness taints.

@@ -764,8 +764,8 @@ spec:
                 type: object
                 properties:
                   keepFor:
-                    description: Keep the machine on for this time, at most 30d. With an activity check or a probe,
-                      the idle timeout is the minimum.
+                    description: Keep the machine on for this time, at most 30d. With a check or a probe, the idle
+                      timeout is the minimum.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:

@@ -37,7 +37,7 @@ from homelab_autoscaler.cli.wait import (
     ready_goal,
     wait_seconds,
 )
-from homelab_autoscaler.lifecycle.standalone import LEFT_ON
+from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.slot.node_slots import is_standalone_pool, node_slots

@@ -48,7 +48,7 @@ from homelab_autoscaler.doctor.state import DoctorTarget, list_in_pools, read_do
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
-from homelab_autoscaler.lifecycle.power_status.probes import ACTIVITY_PROBE_PREFIX, MAC_PROBE_PREFIX
+from homelab_autoscaler.lifecycle.probes import ACTIVITY_PROBE_PREFIX, MAC_PROBE_PREFIX
 from homelab_autoscaler.runtime import ApiError
 
 if TYPE_CHECKING:

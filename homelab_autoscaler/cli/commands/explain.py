@@ -28,9 +28,9 @@ from homelab_autoscaler.cli.program import for_terminal, program_name
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
-from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
+from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
+from homelab_autoscaler.lifecycle.observation.identity import IdentityChecker
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.cli.cluster import Cluster
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.views.models import Explanation
 
 

@@ -14,7 +14,7 @@ from homelab_api.names import LABEL_HOSTNAME
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import MissingLibraryError
 from homelab_autoscaler.cli.power_probe import probe_devices
-from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
+from homelab_autoscaler.lifecycle.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.transport.tls import allow_legacy_tls, unverified_context
 from homelab_autoscaler.runtime import ApiError

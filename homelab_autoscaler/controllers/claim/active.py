@@ -22,9 +22,9 @@ from homelab_autoscaler.controllers.claim.cleanup import claims_to_summarize, re
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.next_claim import has_new_user_request
-from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
-from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
+from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
+from homelab_autoscaler.lifecycle.rules.next_claim import has_new_user_request
+from homelab_autoscaler.lifecycle.rules.pause import found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
@@ -32,7 +32,7 @@ from homelab_autoscaler.slot.paused_timers import PausedTimers
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.lock import SlotLocks
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)

@@ -31,9 +31,9 @@ from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.stored_requests import is_recorded
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
-from homelab_autoscaler.lifecycle import missing_kubelet, standalone
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.startup.earlier_boot import was_superseded_during_boot
+from homelab_autoscaler.lifecycle.rules import missing_kubelet, standalone
+from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import can_finalize_claim
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
@@ -44,7 +44,7 @@ from homelab_autoscaler.slot.reclaim_request import is_created_before_return_gra
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import LastClaim
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
@@ -207,7 +207,7 @@ def _pass_pending_shutdown(
     """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer.
 
     A claim that was superseded during its boot keeps its finalizer while the new claim relies on that boot. Otherwise
-    `lifecycle/pause.py` would assume that the machine was already running, and apply no timeout.
+    `lifecycle/rules/pause.py` would assume that the machine was already running, and apply no timeout.
     """
     relies_on_boot = owning_claim.phase is ClaimPhase.PENDING and was_superseded_during_boot(claim)
     if not owning_claim.committed or relies_on_boot:

@@ -18,12 +18,12 @@ from homelab_autoscaler.controllers.claim.cleanup import (
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
-from homelab_autoscaler.lifecycle.snapshot_readers import claims_of
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import claims_of
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
 
 

@@ -25,24 +25,24 @@ from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
 from homelab_autoscaler.claim.status import is_condition_true
-from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
-from homelab_autoscaler.lifecycle.pause import timeout_start
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
+from homelab_autoscaler.lifecycle.rules.mass_failure import (
     delayed_until,
     detect_mass_failure,
     detect_partial_recovery,
     last_machine_gone_at,
     pool_claims,
 )
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.maintenance.plan import upgrade_wait_end
 from homelab_autoscaler.slot.node_slots import node_slots
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 

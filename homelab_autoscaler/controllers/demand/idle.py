@@ -27,7 +27,7 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
 from homelab_autoscaler.lifecycle.api_errors import report_on
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_cancelled_if_stuck
+from homelab_autoscaler.lifecycle.drain.policy import is_cancelled_if_stuck
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,

@@ -11,7 +11,7 @@ from homelab_autoscaler.controllers.demand.mounts import WatchedMounts
 from homelab_autoscaler.demand.idle import find_min_size_request
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.usage import Usage
-from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
 from homelab_autoscaler.runtime import IncompleteListError
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from homelab_autoscaler.demand.cluster import VIEW_KINDS, WORKLOAD_KINDS, Cluste
 from homelab_autoscaler.demand.pod_fit.device_summaries import DEVICE_KINDS, SliceSummary
 from homelab_autoscaler.demand.pod_fit.devices import drivers_on
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
-from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
+from homelab_autoscaler.lifecycle.drain.eviction import unfinished_pods_selector
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError
 
 if TYPE_CHECKING:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.runtime import Request
 

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.reclaim.eject import Ejector
     from homelab_autoscaler.runtime import Request
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest

@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
+    from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.runtime import Reconciler
     from homelab_autoscaler.schedule.backend.base import ScheduleBackend

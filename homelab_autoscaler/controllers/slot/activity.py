@@ -1,4 +1,4 @@
-"""The steps that run a slot's activity check in a Job and store its answer. `lifecycle/activity.py` has the rules."""
+"""The steps that run a slot's activity check in a Job and store its answer. See `lifecycle/rules/activity.py`."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from homelab_api.v2alpha1 import ClaimCondition, Node
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, release_due_at
-from homelab_autoscaler.lifecycle import activity
+from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, has_counters
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
+from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.activity_record import ActivityRecord
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 _WAIT_REASONS: Final = frozenset({activity.CHECKING.reason, activity.IN_USE, activity.UNKNOWN})

@@ -1,4 +1,4 @@
-"""The steps that store a machine's boot, and that adopt it or leave it to its owner. See docs/design/boots.md."""
+"""The step that stores a machine's boot and its power-off command. See docs/design/boots.md."""
 
 from __future__ import annotations
 
@@ -7,31 +7,19 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode
-from homelab_api.meta import ObjectMeta
-from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
-from homelab_autoscaler.controllers.slot.operations import report_lock
+from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.boot import Records, current_records
-from homelab_autoscaler.lifecycle.guards.base import Alternative
-from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
-from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
+from homelab_autoscaler.lifecycle.observation.boot import Records, current_records
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
-from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
-from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime import AlreadyExistsError, get_or_none
+from homelab_autoscaler.runtime import get_or_none
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
-from homelab_autoscaler.slot.power_test import is_under_test
-from homelab_autoscaler.slot.requests import why_unreadable
 
 if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
 def record_boot(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
@@ -83,51 +71,3 @@ def _has_resumed(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     if snapshot.command.is_stopping and any(result and result.reported_power is PowerAction.ON for result in results):
         return True
     return deps.heartbeats.renewed_after_pause(snapshot.node_name, snapshot.observation.since)
-
-
-def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Store the adoption of a running machine. Its claim follows from that request."""
-    if is_under_test(snapshot.slot) or why_unreadable(snapshot.slot):
-        return CONTINUE
-    record = replace(snapshot.stored_requests, adopted=True)
-    patch_slot_records(deps.client, deps.recorder, snapshot.slot, record.changes_to(snapshot.slot))
-    return stop_and_requeue(deps, snapshot)
-
-
-def leave_to_owner(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Drain the node as for a shutdown, then create a PowerButton reclaim, which ends the claim."""
-    ctx, claim = TransitionContext(deps, snapshot), snapshot.owning_claim
-    if claim is not None and claim.active and snapshot.has_outlived_claim:
-        return CONTINUE  # The claim controller completes the claim first.
-    if current_drain_start(snapshot) is None and not _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
-        return stop_and_requeue(deps, snapshot)
-    try:
-        shutdown.lock_slot(ctx)
-        shutdown.cordon_and_drain_node(ctx)
-    except RequeueError as wait:
-        return StepResult(wait.requeue_at, wait.conditions)
-    except LockHeldError as error:
-        return report_lock(deps, snapshot, error)
-    if _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
-        _create_reclaim(deps, snapshot)
-    return stop_and_requeue(deps, snapshot)
-
-
-def _create_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
-    slot, reason = snapshot.slot, "the machine was powered on manually"
-    spec = NodeReclaimSpec(slot_ref=SlotRef(name=slot.name), reason=reason, source=ReclaimSource.POWER_BUTTON)
-    try:
-        deps.client.create(NodeReclaim(metadata=ObjectMeta(name=slot.name, namespace=slot.namespace), spec=spec))
-    except AlreadyExistsError:
-        return
-    message = (
-        f"{reason}, so it is treated as reclaimed by its owner and stays on. To return it to its pool, run "
-        f"`homelab-autoscaler return {slot.name}`"
-    )
-    deps.recorder.event(slot, "Normal", events.POWERED_ON_BY_OWNER, message)
-
-
-def _is_chosen_uncached(ctx: TransitionContext, alternative: Alternative) -> bool:
-    """Return whether an uncached read leads to the same alternative. The machine may have just been claimed."""
-    blocked = check_guards(ctx, Operation.SHUTDOWN_NODE, ctx.deps.uncached_snapshots.read(*ctx.snapshot.key))
-    return blocked is not None and blocked.alternative is alternative

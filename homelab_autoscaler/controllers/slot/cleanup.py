@@ -10,34 +10,24 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle import annotation_repair, events
-from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_changes
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-from homelab_autoscaler.lifecycle.power_status.probes import probe_power
-from homelab_autoscaler.lifecycle.shutdown import rollback
+from homelab_autoscaler.lifecycle.operation import rollback
+from homelab_autoscaler.lifecycle.probes import probe_power
+from homelab_autoscaler.lifecycle.rules import annotation_repair, conditions
 from homelab_autoscaler.lifecycle.shutdown.monitor import lost_job_changes
-from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
-from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.device_conflicts import (
-    PowerDevices,
-    device_record,
-    find_device_conflicts,
-)
 from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
 def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -134,35 +124,6 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     if conflict is not None and not was_cleared:
         result |= StepResult(requeue_at=conflict.until)
     return result
-
-
-def record_machine(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Store the slot's power devices and its machine's address. Return True if the slot was patched."""
-    changes = device_changes(deps, snapshot.slot) | _address_changes(snapshot)
-    return patch_slot_records(deps.client, deps.recorder, snapshot.slot, changes)
-
-
-def device_changes(deps: Dependencies, slot: Node) -> dict[str, str | None]:
-    """Return the change that brings the slot's `power-devices` up to date, or {}."""
-
-    def may_be_on(other: Node) -> bool:
-        snapshot = deps.snapshots.read(other.namespace, other.name, include_deleted=True)
-        return snapshot is None or snapshot.is_reclaimed or snapshot.may_be_running
-
-    conflicts = find_device_conflicts(slot, deps.cached.slots_for_device)
-    record = device_record(slot, conflicts, may_be_on, lambda uid: any(o.uid == uid for o in deps.cached.slots.list()))
-    return PowerDevices.changes(slot, record)
-
-
-def _address_changes(snapshot: SlotSnapshot) -> dict[str, str]:
-    """Return the change to `last-address`, from which Wake-on-LAN takes the subnet of a machine that is off."""
-    slot, claim, node = snapshot.slot, snapshot.owning_claim, snapshot.node
-    if claim is None or claim.phase is not ClaimPhase.READY or node is None or not uses_wake_on_lan(slot):
-        return {}
-    if snapshot.unusable_reason or snapshot.is_foreign_node:
-        return {}
-    key, address = names.ANNOTATION_LAST_ADDRESS, annotation_values.read_address(node.internal_ip)
-    return {key: address} if address and address != slot.metadata.annotations.get(key) else {}
 
 
 def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

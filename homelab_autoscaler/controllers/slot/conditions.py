@@ -17,9 +17,9 @@ from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import describe_requester, is_background
 from homelab_autoscaler.energy.accounting import power_unknown_since
-from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
+from homelab_autoscaler.lifecycle.observation.identity import WRONG_MACHINE_HINT
+from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.slot.device_conflicts import creation_order, find_lost_device
 from homelab_autoscaler.slot.job_identity import job_type
@@ -30,8 +30,8 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group, Node
-    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection
     from homelab_autoscaler.slot.pod_policy import PodPolicy

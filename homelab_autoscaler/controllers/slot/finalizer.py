@@ -21,18 +21,18 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim_of_deleted_slot
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
-from homelab_autoscaler.controllers.slot import cleanup, conditions
+from homelab_autoscaler.controllers.slot import conditions, records
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, list_slot_jobs, recorded_job_names
-from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
 from homelab_autoscaler.lifecycle.node.patches import (
     cleanup_patch,
     has_drain_changes,
     on_demand_taint_patch,
     scale_down_patch,
 )
-from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
+from homelab_autoscaler.lifecycle.operation.watch import resolve_stopped_job
+from homelab_autoscaler.lifecycle.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, Result, get_or_none, patch_metadata
@@ -43,7 +43,7 @@ from homelab_autoscaler.util.mappings import merge
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
 
 log = structlog.get_logger(__name__)
@@ -71,7 +71,7 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     if names.FINALIZER_SLOT in slot.metadata.finalizers:
         for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
             # The other slot may not be reconciled before this one is gone.
-            changes = cleanup.device_changes(deps, conflict.other)
+            changes = records.device_changes(deps, conflict.other)
             patch_slot_records(deps.client, deps.recorder, conflict.other, changes)
         _clean_up_node(deps, snapshot)
     for job in jobs:

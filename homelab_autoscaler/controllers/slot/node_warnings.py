@@ -14,7 +14,7 @@ from homelab_autoscaler.slot.remembered_node import describe_keys
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _TOLERANCE_PERCENT: Final = 5
 _DEVICE_PLUGIN_WAIT: Final = timedelta(minutes=5)

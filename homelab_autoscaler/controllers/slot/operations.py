@@ -11,31 +11,31 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
 from homelab_autoscaler import phase
 from homelab_autoscaler.claim.deadlines import stuck_timeout
+from homelab_autoscaler.controllers.slot.owner import leave_to_owner
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import publish_if_changed
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_errors import report_on
 from homelab_autoscaler.lifecycle.fsm import NodeFSM, end_operation
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
-from homelab_autoscaler.lifecycle.jobs import watch
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
-from homelab_autoscaler.lifecycle.pause import (
+from homelab_autoscaler.lifecycle.operation import rollback, watch
+from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, RequeueError, TransitionContext
+from homelab_autoscaler.lifecycle.rules import conditions
+from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
+from homelab_autoscaler.lifecycle.rules.pause import (
     cordon_pause_end,
     found_machine_running,
     timeout_start,
     unusable_node_wait,
 )
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
-from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.startup import already_on
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
-from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
-from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, RequeueError, TransitionContext
 from homelab_autoscaler.phase import MachineState, Operation, next_event
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.slot.boot_record import cancel_startup
@@ -48,8 +48,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.lock import SlotLocks
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot_readers import SnapshotReader
 
 log = structlog.get_logger(__name__)
 
@@ -62,9 +62,7 @@ def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     operation = next_event(snapshot.decision_input())
     if operation is None:
         return CONTINUE
-    ctx = TransitionContext(deps, snapshot)
-    result = _trigger(deps, ctx, operation)
-    return result | StepResult(stop=True, alternative=ctx.blocked.alternative if ctx.blocked else None)
+    return _trigger(deps, TransitionContext(deps, snapshot), operation) | STOP
 
 
 def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -111,7 +109,7 @@ def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapsh
         # The Job monitor has missed a Job that ended quickly or during a restart. A wake may wait for its result.
         return StepResult(monitor=job.finished)
     if not snapshot.shutdown_progress.in_progress or not was_unsuspended_by_operator(job):
-        return CONTINUE  # There is no shutdown to end, or `lifecycle/jobs/tampering.py` handles the Job.
+        return CONTINUE  # There is no shutdown to end, or `lifecycle/tampering.py` handles the Job.
     end_if_finished(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, job))
     return stop_and_requeue(deps, snapshot)
 
@@ -124,13 +122,13 @@ def _record_finished_startup(
         return CONTINUE  # The Job monitor follows this startup.
     lock_error = deps.locks.conflict(snapshot.slot)
     if lock_error is not None:
-        return report_lock(deps, snapshot, lock_error) | STOP
+        return _report_lock(deps, snapshot, lock_error) | STOP
     if not deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
         # Recording the result releases the lock, which only its holder can do. Take the lock now, and record the
         # result in the next reconcile.
         deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)
         return stop_and_requeue(deps, snapshot)
-    uncached_slot = shutdown_monitor.latest_slot(deps.locks, snapshot)
+    uncached_slot = deps.locks.latest_slot(snapshot.slot)
     if read_lock(uncached_slot) != read_lock(snapshot.slot):
         # The cache is stale. The lock could already belong to the next shutdown.
         return stop_and_requeue(deps, snapshot)
@@ -175,16 +173,20 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
 def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Operation) -> StepResult:
     """Trigger the operation, and convert each possible outcome to a result."""
     is_limited = operation is Operation.START_NODE and ctx.slot.spec.circuit is not None
+    result = CONTINUE
     try:
         with deps.circuit_lock if is_limited else nullcontext():
             if NodeFSM(ctx).trigger(operation):
                 return StepResult(monitor=True)
         assert ctx.blocked is not None
-        return _handle_blocked(deps, ctx, operation, ctx.blocked)
+        result = _handle_blocked(deps, ctx, operation, ctx.blocked)
+        if ctx.job is None and ctx.blocked.reason == events.POWERED_ON_BY_OWNER:
+            result |= leave_to_owner(deps, ctx.snapshot)
     except RequeueError as wait:
-        return StepResult(wait.requeue_at, wait.conditions)
+        result |= StepResult(wait.requeue_at, wait.conditions)
     except LockHeldError as error:
-        return report_lock(deps, ctx.snapshot, error)
+        result |= _report_lock(deps, ctx.snapshot, error)
+    return result
 
 
 def _handle_blocked(
@@ -238,7 +240,7 @@ def _may_discard(locks: SlotLocks, uncached_snapshots: SnapshotReader, snapshot:
     return is_suspended and locks.conflict(uncached.slot) is None
 
 
-def report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: LockHeldError) -> StepResult:
+def _report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: LockHeldError) -> StepResult:
     """Report the wait for another operation's lock with a condition and an event. Requeue when the lock expires."""
     return StepResult(error.until, (conditions.locked(error),)) | _report_deferred(deps, snapshot, str(error))
 

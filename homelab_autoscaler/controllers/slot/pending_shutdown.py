@@ -14,11 +14,11 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle import missing_kubelet, standalone
-from homelab_autoscaler.lifecycle.boot import Records
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_on_demand_taint, has_powered_off_taint
-from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
+from homelab_autoscaler.lifecycle.observation.boot import Records
 from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.powered_off import is_suspended
+from homelab_autoscaler.lifecycle.rules import missing_kubelet, standalone
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import MergePatch, patch_metadata
@@ -28,7 +28,7 @@ from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _RECLAIMED_WARNING: Final = (
     "the machine was reclaimed before its shutdown was confirmed. Check whether the machine is still on"

@@ -6,6 +6,7 @@ Each write is decided again on an uncached read, because a stale cache could und
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import structlog
@@ -15,16 +16,14 @@ from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot
-from homelab_autoscaler.controllers.slot.boot import adopt
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.shutdown import adoptable
-from homelab_autoscaler.lifecycle.next_claim import claim_due_at, describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch, scale_down_patch, should_disable_scale_down
-from homelab_autoscaler.lifecycle.requests import RequestInput, find_veto
-from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.lifecycle.rules import conditions
+from homelab_autoscaler.lifecycle.rules.next_claim import claim_due_at, describe_next_claim, find_next_request
+from homelab_autoscaler.lifecycle.rules.requests import RequestInput, find_veto
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
-from homelab_autoscaler.lifecycle.user_requests import is_test_over, updated_record
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
@@ -35,23 +34,9 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
-
-
-def store_requests(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
-    """Update the slot's stored requests, and remove a power test that is over. Return whether that was necessary."""
-    snapshot = deps.uncached_snapshots.read(*cached.key) if _record_changes(deps, cached) else None
-    if snapshot is not None:
-        patch_slot_records(deps.client, deps.recorder, snapshot.slot, _record_changes(deps, snapshot))
-    return snapshot is not None
-
-
-def _record_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[str, str | None]:
-    slot, record = snapshot.slot, updated_record(deps.request_input(snapshot))
-    changes = {} if why_unreadable(slot) else record.changes_to(slot)
-    return changes | (PowerTest.changes(slot, None) if is_test_over(snapshot) else {})
 
 
 def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -64,10 +49,12 @@ def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
         # Pods that only the uncached read shows keep the claim until the idle controller has seen them.
         was_released = release_if_unwanted(deps, *snapshot.key)
         return stop_and_requeue(deps, snapshot) if was_released else StepResult(deps.after_retry_interval(snapshot.now))
+    if _awaits_adoption(deps, snapshot):  # Its claim follows from the stored request.
+        adopted = replace(snapshot.stored_requests, adopted=True)
+        patch_slot_records(deps.client, deps.recorder, snapshot.slot, adopted.changes_to(snapshot.slot))
+        return stop_and_requeue(deps, snapshot)
     if (request := find_next_request(inputs)) is None:
         return result
-    if _awaits_adoption(deps, snapshot):
-        return adopt(deps, snapshot)
     due_at = claim_due_at(inputs)
     if due_at is not None and due_at <= snapshot.now:
         if _create_claim(deps, snapshot):
@@ -82,7 +69,8 @@ def _awaits_adoption(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bo
     record = snapshot.stored_requests
     inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, deps.settings, deps.operator, "")
     is_decided = record.adopted or record.untested or is_under_test(snapshot.slot) or why_unreadable(snapshot.slot)
-    return snapshot.is_running and not is_decided and adoptable(inputs) is not None
+    is_postponed = (snapshot.freeze or snapshot.is_shed) and find_next_request(inputs.request_input) is None
+    return snapshot.is_running and not is_decided and adoptable(inputs) is not None and not is_postponed
 
 
 def _next_change_at(deps: ControllerDependencies, inputs: RequestInput) -> datetime | None:

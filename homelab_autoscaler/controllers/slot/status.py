@@ -11,14 +11,14 @@ from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_con
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.node.retention import is_unreported_driver
-from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
-from homelab_autoscaler.lifecycle.status.conditions import for_claim, last_job_failure
+from homelab_autoscaler.lifecycle.probes import power_mismatch_condition
+from homelab_autoscaler.lifecycle.rules import missing_kubelet
+from homelab_autoscaler.lifecycle.rules.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_condition
 from homelab_autoscaler.phase import Operation, next_event, next_history_expiry
@@ -27,7 +27,7 @@ from homelab_autoscaler.runtime import ConflictError, NotFoundError
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _MANAGED_CONDITIONS: Final = (
     SlotCondition.UNKNOWN_GROUP,

@@ -15,11 +15,11 @@ from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
-from homelab_autoscaler.lifecycle.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import blocks_repeated_startup, first_blocker
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
+from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import PowerAction
@@ -28,7 +28,7 @@ from homelab_autoscaler.slot.harmless_startup import can_wake_again, has_harmles
 if TYPE_CHECKING:
     from homelab_api.core import Job
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _INTERVAL: Final = timedelta(seconds=40)
 """The time between two wake Jobs. It leaves their pods 20 seconds to start within each minute."""

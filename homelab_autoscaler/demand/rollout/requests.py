@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.sources import ROLLOUT
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
-from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput
 from homelab_autoscaler.slot.depends_on import reported_host_problem
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 

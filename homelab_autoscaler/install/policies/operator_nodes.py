@@ -27,7 +27,7 @@ from homelab_autoscaler.install.policies.builder import (
     resource_rule,
 )
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, InstallNamespaces
-from homelab_autoscaler.lifecycle.node.powered_off import SUSPENDED
+from homelab_autoscaler.lifecycle.powered_off import SUSPENDED
 
 NODES_POLICY: Final = f"{MANAGER}-operator-nodes"
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Group, Node, SlotCondition
-from homelab_autoscaler.lifecycle.requests import RequestInput, SourceState
+from homelab_autoscaler.lifecycle.rules.requests import RequestInput, SourceState
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -17,23 +17,16 @@ if TYPE_CHECKING:
     from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.lock import LockHeldError
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.phase import Operation
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict
 
 
-class Alternative(Enum):
-    """What the slot controller does instead of a shutdown."""
-
-    ADOPT = auto()
-    LEAVE_TO_OWNER = auto()
-
-
 class Effect(Enum):
     """What a guard's `Blocked` result does to an operation that has begun but has not sent its power command.
 
-    Every effect deletes an unsuspended Job whose power command has not begun. See `jobs/watch.py`.
+    Every effect deletes an unsuspended Job whose power command has not begun. See `operation/watch.py`.
     """
 
     DELAY = auto()
@@ -58,7 +51,6 @@ class Blocked:
         is_throttled: The startup waits for another boot. That does not count towards the claim's deadline.
         is_routine: The block is part of normal operation, so a Job that it delays gets no event.
         allows_drain: The node is drained first, and only the power command waits.
-        alternative: What the slot controller does instead of the shutdown if this is the first block.
     """
 
     reason: str
@@ -70,7 +62,6 @@ class Blocked:
     is_throttled: bool = False
     is_routine: bool = False
     allows_drain: bool = False
-    alternative: Alternative | None = None
 
     @classmethod
     def from_condition(cls, condition: Condition, until: datetime | None, effect: Effect = Effect.DELAY) -> Blocked:

@@ -11,7 +11,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
 

@@ -10,12 +10,12 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.lifecycle.drain.eviction import is_node_empty
 from homelab_autoscaler.lifecycle.guards.base import DeniedJob, OperatorState
 from homelab_autoscaler.lifecycle.other_controllers import HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown
-from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
-from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
-from homelab_autoscaler.lifecycle.startup.throttle import find_circuit_wait
+from homelab_autoscaler.lifecycle.rules.mass_failure import pool_claims
+from homelab_autoscaler.lifecycle.rules.throttle import find_circuit_wait
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.device_conflicts import (
     devices_of_slot,
@@ -31,15 +31,15 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
-    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.lock import LockHeldError, SlotLocks
-    from homelab_autoscaler.lifecycle.requests import ScheduleLookup, SourceRow
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import (
+    from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
         CachedSnapshotReader,
         SnapshotReader,
         UncachedSnapshotReader,
     )
+    from homelab_autoscaler.lifecycle.rules.requests import ScheduleLookup, SourceRow
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict, SlotsByDevice

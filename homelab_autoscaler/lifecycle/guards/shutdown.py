@@ -2,23 +2,22 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
-from homelab_autoscaler.lifecycle import activity, events, missing_kubelet
-from homelab_autoscaler.lifecycle.guards.base import Alternative, Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards.common import api_denied, shared_device
 from homelab_autoscaler.lifecycle.jobs.client import power_request_of
-from homelab_autoscaler.lifecycle.next_claim import describe_next_claim, find_next_request
-from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
-from homelab_autoscaler.lifecycle.pause import timeout_start
-from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
-from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
-from homelab_autoscaler.lifecycle.standalone import LEFT_ON, NO_SHUTDOWN, why_left_on
-from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.lifecycle.observation.identity import WRONG_MACHINE_HINT
+from homelab_autoscaler.lifecycle.rules import activity, conditions, missing_kubelet
+from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence, next_shutdown_attempt
+from homelab_autoscaler.lifecycle.rules.mass_failure import delayed_until, detect_mass_failure
+from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
+from homelab_autoscaler.lifecycle.rules.pause import timeout_start
+from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON, NO_SHUTDOWN, why_left_on
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.machine_addresses import find_node_at_address
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import Job
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 _INHIBITOR_RETRY_SECONDS: Final = 300
@@ -40,8 +39,7 @@ _RESTART_PAUSE: Final = timedelta(hours=24)
 def wanted(inputs: GuardInput) -> Blocked | None:
     """A machine that is requested or adoptable gets a claim. A freeze or a power cut postpones an adoption."""
     may_adopt = not (inputs.snapshot.freeze or inputs.snapshot.is_shed)
-    adoption = adoptable(inputs) if may_adopt else None
-    return still_requested(inputs) or (adoption and replace(adoption, alternative=Alternative.ADOPT))
+    return still_requested(inputs) or (adoptable(inputs) if may_adopt else None)
 
 
 def protected_or_in_doubt(inputs: GuardInput) -> Blocked | None:
@@ -57,7 +55,7 @@ def waiting_time(inputs: GuardInput) -> Blocked | None:
 def owners_boot(inputs: GuardInput) -> Blocked | None:
     """Leave a machine to the owner who powered it on. A new slot is not drained for that at once."""
     blocked = powered_on_by_owner(inputs)
-    return blocked and (never_used(inputs) or replace(blocked, alternative=Alternative.LEAVE_TO_OWNER))
+    return blocked and (never_used(inputs) or blocked)
 
 
 def too_many_failures(inputs: GuardInput) -> Blocked | None:

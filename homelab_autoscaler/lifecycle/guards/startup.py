@@ -7,10 +7,10 @@ from dataclasses import replace
 from homelab_autoscaler.claim.deadlines import is_past_deadline
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards.common import shared_device
-from homelab_autoscaler.lifecycle.hosts import find_host_problem
-from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
-from homelab_autoscaler.lifecycle.startup.earlier_boot import earlier_boot_deadline
-from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.lifecycle.rules import conditions
+from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
+from homelab_autoscaler.lifecycle.rules.hosts import find_host_problem
+from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.requests import why_unreadable

@@ -6,18 +6,18 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle import activity
+from homelab_autoscaler.lifecycle.drain.policy import shed_drain_timeout
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.hosts import find_running_dependent
-from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import shed_drain_timeout
-from homelab_autoscaler.lifecycle.standalone import HOST_WITHOUT_CHECK, LEFT_ON, NO_SHUTDOWN, why_left_on
+from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence
+from homelab_autoscaler.lifecycle.rules.hosts import find_running_dependent
+from homelab_autoscaler.lifecycle.rules.standalone import HOST_WITHOUT_CHECK, LEFT_ON, NO_SHUTDOWN, why_left_on
 from homelab_autoscaler.power.result import FAILED_ANSWERS, Activity
 from homelab_autoscaler.slot.depends_on import HostRecord
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 _MOUNTED: Final = "Mounted"

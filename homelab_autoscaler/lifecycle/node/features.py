@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _BOOTS_TO_FORGET: Final = 3
 

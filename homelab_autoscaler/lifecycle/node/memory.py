@@ -19,7 +19,7 @@ from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import applied_keys
 from homelab_autoscaler.lifecycle.node.features import with_features
-from homelab_autoscaler.lifecycle.node.identity import recorded_identity, reported_identity
+from homelab_autoscaler.lifecycle.observation.identity import recorded_identity, reported_identity
 from homelab_autoscaler.phase import labels_in_service
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, EventRecorder
     from homelab_autoscaler.slot.machine_identity import MachineIdentity
 

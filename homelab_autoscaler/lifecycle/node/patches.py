@@ -16,6 +16,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.sources import SCALABLE, WAKE_ON_DEMAND, current_sources
 from homelab_autoscaler.lifecycle.node.applied import metadata_changes
+from homelab_autoscaler.lifecycle.observation.identity import foreign_namespace
 from homelab_autoscaler.phase import (
     has_foreign_cordon,
     is_being_scaled_down,
@@ -385,15 +386,6 @@ def own_removals(node: CoreNode, patch: JsonObject, own_taints: Collection[tuple
         if kept != node.spec.taints:
             spec["taints"] = [taint.to_json() for taint in kept]
     return _without_empty({"metadata": _without_empty(metadata), "spec": spec})
-
-
-def foreign_namespace(node: CoreNode | None, slot: Node) -> str:
-    """Return the value of the operator's namespace label on the Node if it is not the slot's namespace, else "".
-
-    Such a Node may belong to another installation of the operator.
-    """
-    namespace = node.metadata.labels.get(names.LABEL_NAMESPACE, "") if node is not None else ""
-    return "" if namespace == slot.namespace else namespace
 
 
 def slot_metadata(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from homelab_api.core.storage import NodeSelectorTerm
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, Clock
 
 DELETED_DESPITE_STORAGE: Final = "DeletedDespiteStorage"

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _DURATION: Final = timedelta(seconds=3)
 """The actual wait is two to three seconds, because the taint's `timeAdded` is rounded down."""

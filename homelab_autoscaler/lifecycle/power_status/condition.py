@@ -15,8 +15,8 @@ from homelab_api.conditions import find_condition, new_condition, sanitize_messa
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.jobs.client import power_request_of, runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids
+from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.power_status.meters import record_meter_verdict
-from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.power.request import PowerAction
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, JobPodInspector
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, Lister
 
 

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
 from homelab_api.v2alpha1.probe import ProbeState
-from homelab_autoscaler.lifecycle import missing_kubelet
+from homelab_autoscaler.lifecycle.rules import missing_kubelet
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _MAX_MESSAGE_LENGTH: Final = 256
 """The maximum number of characters quoted from a kubelet's message."""

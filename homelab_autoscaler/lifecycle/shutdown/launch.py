@@ -20,22 +20,22 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle import activity, events
-from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
-from homelab_autoscaler.lifecycle.boot import Records, node_marker
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.drain.drainer import DrainWait
+from homelab_autoscaler.lifecycle.drain.policy import claim_drain_timeout, current_drain_start
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
-from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
-from homelab_autoscaler.lifecycle.next_claim import describe_next_claim, find_next_request
-from homelab_autoscaler.lifecycle.requests import RequestInput
-from homelab_autoscaler.lifecycle.shutdown import rollback
-from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
-from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import claim_drain_timeout, current_drain_start
-from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
+from homelab_autoscaler.lifecycle.observation.boot import Records, node_marker
+from homelab_autoscaler.lifecycle.operation import rollback
+from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
+from homelab_autoscaler.lifecycle.operation.unsuspend import check_guards, job_name_conflict, try_unsuspend
+from homelab_autoscaler.lifecycle.rules import activity, conditions
+from homelab_autoscaler.lifecycle.rules.annotation_repair import shutdown_sequence
+from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence, next_shutdown_attempt
+from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
+from homelab_autoscaler.lifecycle.rules.requests import RequestInput
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot.finalizer import with_finalizer
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
 def has_suspended_job(ctx: TransitionContext) -> bool:

@@ -14,16 +14,17 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.driver_catalog import reports_state
 from homelab_api.meta import format_duration
-from homelab_autoscaler.lifecycle import activity, events
-from homelab_autoscaler.lifecycle.boot import Records, node_marker
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
-from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.observation.boot import Records, node_marker
+from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
+from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
-from homelab_autoscaler.runtime import NotFoundError, get_or_none
+from homelab_autoscaler.runtime import get_or_none
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.lock import LockKind, read_lock
@@ -33,7 +34,6 @@ from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.lock import SlotLocks
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime | None:
@@ -124,7 +124,7 @@ def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> Opera
 
 def unlock_and_record_result(ctx: TransitionContext) -> None:
     """Release the lock and, in the same patch, record the Job's result, unless that has already happened."""
-    end, slot = ctx.end, latest_slot(ctx.deps.locks, ctx.snapshot)
+    end, slot = ctx.end, ctx.deps.locks.latest_slot(ctx.slot)
     node = get_or_none(ctx.deps.client, CoreNode, ctx.snapshot.node_name, namespace=None)
     snapshot, lock = replace(ctx.snapshot, slot=slot, node=node), read_lock(slot)
     job = snapshot.unrecorded_shutdown_job
@@ -191,7 +191,7 @@ def report_failure(ctx: TransitionContext) -> None:
 def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
     """Record that the Job's result is unknown. The shutdown stays pending, and the settle time begins."""
     deps, end = ctx.deps, ctx.end
-    slot = latest_slot(deps.locks, ctx.snapshot)
+    slot = deps.locks.latest_slot(ctx.slot)
     record = ShutdownProgress.read(slot)
     if not record.in_progress or record.job_name != end.job_name:
         return
@@ -208,11 +208,3 @@ def lost_job_changes(snapshot: SlotSnapshot, error: str) -> dict[str, str | None
     command = snapshot.command.after_job(Outcome.UNKNOWN, snapshot.now, error)
     progress = snapshot.shutdown_progress.ended(snapshot.now, Outcome.UNKNOWN)
     return Records(snapshot.boot, command).changes(snapshot.slot) | progress.to_annotation()
-
-
-def latest_slot(locks: SlotLocks, snapshot: SlotSnapshot) -> Node:
-    """Read the slot uncached, so that a write does not undo changes that the cache has not seen yet."""
-    try:
-        return locks.refresh_slot(snapshot.slot)
-    except NotFoundError:
-        return snapshot.slot

@@ -20,10 +20,10 @@ from homelab_api.v2alpha1 import NodeClaim, PowerState
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
+from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
+from homelab_autoscaler.lifecycle.operation.transition import OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.startup import launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
-from homelab_autoscaler.lifecycle.transition import OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import reread
 
 if TYPE_CHECKING:

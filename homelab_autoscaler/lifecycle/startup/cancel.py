@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.startup.earlier_boot import awaits_earlier_boot
+from homelab_autoscaler.lifecycle.rules.earlier_boot import awaits_earlier_boot
 from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
 

@@ -16,16 +16,16 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.sources import FROM_USERS, source_of
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
-from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_unsuspend
-from homelab_autoscaler.lifecycle.missing_kubelet import must_keep_relay_on
 from homelab_autoscaler.lifecycle.node.memory import remember_node
-from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
+from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
+from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
+from homelab_autoscaler.lifecycle.operation.unsuspend import job_name_conflict, try_unsuspend
+from homelab_autoscaler.lifecycle.rules import conditions
+from homelab_autoscaler.lifecycle.rules.missing_kubelet import must_keep_relay_on
 from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
@@ -37,7 +37,7 @@ from homelab_autoscaler.slot.lock import LockKind
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
 def reload_claim(ctx: TransitionContext) -> None:

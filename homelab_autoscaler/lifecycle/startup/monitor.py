@@ -20,18 +20,18 @@ from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, P
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.boot import Records
 from homelab_autoscaler.lifecycle.guards.base import DeniedJob
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
-from homelab_autoscaler.lifecycle.pause import timeout_start
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
+from homelab_autoscaler.lifecycle.observation.boot import Records
+from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
+from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
-from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.runtime import NotFoundError, get_or_none, patch_metadata
+from homelab_autoscaler.runtime import get_or_none, patch_metadata
 from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
 from homelab_autoscaler.slot.lock import LockKind
@@ -285,10 +285,7 @@ def _roll_back_denied_pod(
     """
     deps.denied_jobs[snapshot.key] = DeniedJob(Operation.START_NODE, claim.uid, snapshot.now, denial_message)
     deps.claim_status.reset_startup(claim, f"Job {job.name} was cancelled: {denial_message}")
-    try:
-        slot = deps.locks.refresh_slot(snapshot.slot)
-    except NotFoundError:
-        return None
+    slot = deps.locks.latest_slot(snapshot.slot)
     deps.locks.release(slot, cancel_startup(slot, claim.uid))
     message = f"Job {job.name} was cancelled because the API server denied its pod: {denial_message}"
     deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)

@@ -9,7 +9,7 @@ Otherwise a slow machine would be powered off repeatedly, long before its claim'
 The gate does not time out in these cases:
 
 - The claim found its machine running.
-- `lifecycle/pause.py` has paused the claim's timers.
+- `lifecycle/rules/pause.py` has paused the claim's timers.
 - `overdue.py` postpones the timeout, because the Node already has pods.
 
 The gate is the last part of a startup, so its result uses the events of the state machine that end a startup:
@@ -36,9 +36,7 @@ from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON, source_o
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.memory import mark_pool_member, restore_patch
-from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.lifecycle.node.patches import (
-    foreign_namespace,
     labels_and_provider_id_patch,
     on_demand_taint_patch,
     pool_change_patch,
@@ -47,9 +45,11 @@ from homelab_autoscaler.lifecycle.node.patches import (
 )
 from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patches
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running, timeout_start
-from homelab_autoscaler.lifecycle.startup.overdue import can_pass_gate
-from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.observation.identity import foreign_namespace
+from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
+from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.rules.overdue import can_pass_gate
+from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.slot.lock import LockKind
@@ -61,8 +61,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
-    from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
@@ -144,9 +144,7 @@ def _time_limit(
 
 def _has_registered(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     node = snapshot.node
-    return node is not None and not (
-        is_outdated(snapshot.slot, node) or _is_from_before_power_request(snapshot, node, claim)
-    )
+    return node is not None and not (is_outdated(snapshot.slot, node) or _is_from_before_power_request(node, claim))
 
 
 def _wait_for_node(
@@ -274,7 +272,7 @@ def _reused_node_due_at(
     return (start.power_requested_at or start.at) + _registration_timeout(settings, snapshot, extra_seconds)
 
 
-def _is_from_before_power_request(snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim) -> bool:
+def _is_from_before_power_request(node: CoreNode, claim: NodeClaim) -> bool:
     """Return whether a kept Node has had no heartbeat since before this boot, which counts as not registered."""
     ready, requested_at = node.condition("Ready"), claim.status.power_requested_at
     if ready is None or ready.status != "Unknown" or ready.last_transition_time is None or requested_at is None:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
     from homelab_api.meta import Condition, KubeObject
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _OWN_PREFIXES: Final = (f"{names.GROUP}/", f"{names.OPERATOR_DOMAIN}/", "5spot.finos.org/")
 _MAX_LISTED: Final = 3

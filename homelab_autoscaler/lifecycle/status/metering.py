@@ -17,8 +17,8 @@ from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.energy.accounting import claim_energy, manager_outages, pool_tariff, power_unknown_since
 from homelab_autoscaler.energy.record import EnergyObservation
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
-from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import derive
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot.job_identity import job_type
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_api.v2alpha1.energy import ClaimEnergy
     from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Cache, Leadership
 
 _JOULES_PER_WATT_HOUR: Final = 3600

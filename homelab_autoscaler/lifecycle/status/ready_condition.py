@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import Severity, new_condition
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
 from homelab_autoscaler.claim.sources import describe_requester
-from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
-from homelab_autoscaler.lifecycle.pause import unusable_node_wait
-from homelab_autoscaler.lifecycle.standalone import is_left_on
+from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
+from homelab_autoscaler.lifecycle.rules.standalone import is_left_on
 from homelab_autoscaler.phase import ClaimKind, RuleName, is_being_scaled_down, matching_rule
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_api.meta import Condition
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _SETTLED_RULES: Final = frozenset(
     {RuleName.READY, RuleName.READY_UNUSABLE, RuleName.UNCLAIMED_OFF, RuleName.RELEASED_OFF, RuleName.ENDED_OFF}

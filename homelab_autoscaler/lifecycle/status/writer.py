@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import Node, RequestStatus
     from homelab_api.v2alpha1.request import PowerOffDelay
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.status.metering import Metering
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings

@@ -10,7 +10,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.claim.availability import AvailabilityInput
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT, INDEX_SLOT
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT, INDEX_SLOT
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, find_lost_device
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request
 

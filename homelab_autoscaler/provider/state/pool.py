@@ -14,7 +14,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
 from homelab_autoscaler.claim.names import parse_claim_provider_id
 from homelab_autoscaler.claim.sources import is_background
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.phase import find_owning_claim, is_being_scaled_down, observed_power
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.objects import PoolObjects

@@ -24,9 +24,9 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.sources import SCHEDULE, current_sources, source_of
-from homelab_autoscaler.lifecycle.next_claim import claim_due_at
-from homelab_autoscaler.lifecycle.requests import MachineRequest, RequestInput, SourceState
-from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
+from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
+from homelab_autoscaler.lifecycle.rules.next_claim import claim_due_at
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest, RequestInput, SourceState
 from homelab_autoscaler.lifecycle.status.ready_condition import is_in_intended_state
 from homelab_autoscaler.reclaim.auto_return import (
     return_delayed_condition,
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 
 _OBSTACLE_REASONS: Final = {

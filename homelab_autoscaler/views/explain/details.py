@@ -13,11 +13,11 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.activity import CHECKING
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.standalone import why_left_on
+from homelab_autoscaler.lifecycle.rules.activity import CHECKING
+from homelab_autoscaler.lifecycle.rules.standalone import why_left_on
 from homelab_autoscaler.phase import matching_rule, next_event
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.lock import read_lock
@@ -27,7 +27,7 @@ from homelab_autoscaler.views.slot_summary import with_reported_heartbeat
 if TYPE_CHECKING:
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Node, NodeReclaim
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 _GUARD_CONDITIONS: Final = (SlotCondition.WAITING, SlotCondition.LOCKED, SlotCondition.PROTECTED)

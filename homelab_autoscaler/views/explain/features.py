@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.demand.usage import STAYS_ON_FOR_POD
-from homelab_autoscaler.lifecycle import activity
+from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.models import Action, Deadline
 from homelab_autoscaler.views.power_off import describe_power_off
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.views.models import MaintenanceReport
 
 _POOL_CONDITIONS: Final = frozenset(

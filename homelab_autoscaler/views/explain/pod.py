@@ -12,7 +12,7 @@ from homelab_autoscaler.demand.machine_needs import MachineNeed, may_need_machin
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
-from homelab_autoscaler.lifecycle.snapshot_readers import node_name_of_slot
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import node_name_of_slot
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.demand import reported_trigger

@@ -24,18 +24,19 @@ from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.claim.wording import describe_state
-from homelab_autoscaler.lifecycle import activity, events
-from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
-from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
-from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.drain.policy import (
     claim_drain_timeout,
     current_drain_start,
     describe_force_limit,
     effective_drain_spec,
     shed_drain_timeout,
 )
+from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
+from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.phase import is_cordoned_by_talos
@@ -63,7 +64,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from homelab_api.meta import Condition
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
     from homelab_autoscaler.settings import Settings
 

@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import DisplayStatus
 from homelab_autoscaler.lifecycle.events import POWERED_ON_MANUALLY
-from homelab_autoscaler.lifecycle.missing_kubelet import PROBE_FAILED
-from homelab_autoscaler.lifecycle.standalone import LEFT_ON, why_left_on
+from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
+from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON, why_left_on
 from homelab_autoscaler.views.models import Action
 from homelab_autoscaler.views.power_off import power_off_caveat, why_stays_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.views.text import CommandBuilder
 
 

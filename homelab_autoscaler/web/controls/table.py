@@ -11,7 +11,7 @@ from homelab_autoscaler.actions import claims, freezes, reclaims, schedules
 from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.actions.errors import InvalidInputError
 from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_to_evict
-from homelab_autoscaler.lifecycle import activity
+from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import why_claim_rejected

@@ -11,7 +11,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, POWER_TEST
-from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
+from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
 from homelab_autoscaler.schedule.window import is_window_open

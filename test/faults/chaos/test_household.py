@@ -15,7 +15,7 @@ from virtual.runner import FaultyCluster
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, Reason
 from homelab_autoscaler.claim.take_back import TakeBack
-from homelab_autoscaler.lifecycle import requests
+from homelab_autoscaler.lifecycle.rules import requests
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults

@@ -8,7 +8,7 @@ import pytest
 from harness.faults.campaign import run_clean
 
 from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
-from homelab_autoscaler.lifecycle.jobs import unsuspend
+from homelab_autoscaler.lifecycle.operation import unsuspend
 
 pytestmark = pytest.mark.faults
 

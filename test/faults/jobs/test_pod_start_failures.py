@@ -6,9 +6,9 @@ from virtual.queries import job_commands
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.cli.commands.explain import format_explanation
-from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
-from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
+from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
+from homelab_autoscaler.lifecycle.observation.identity import IdentityChecker
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.views.explain.slot import explain_slot

@@ -7,7 +7,7 @@ from virtual.pending_pods import create_pending_pod
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
-from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
+from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.runtime import MergePatch
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, Generation
 

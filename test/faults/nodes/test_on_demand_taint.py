@@ -8,7 +8,7 @@ from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
-from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
+from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.provider.template import template_node
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.remembered_node import RememberedNode

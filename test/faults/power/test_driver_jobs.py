@@ -18,7 +18,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
-from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
+from homelab_autoscaler.lifecycle.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache

@@ -18,7 +18,7 @@ from homelab_autoscaler.actions.claims import claim, release
 from homelab_autoscaler.cli.power_probe import probe_in_all_namespaces
 from homelab_autoscaler.doctor.devices import check_activity
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
-from homelab_autoscaler.lifecycle.power_status.probes import ACTIVITY_PROBE_PREFIX
+from homelab_autoscaler.lifecycle.probes import ACTIVITY_PROBE_PREFIX
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]

@@ -10,7 +10,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.startup import overdue
+from homelab_autoscaler.lifecycle.rules import overdue
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults

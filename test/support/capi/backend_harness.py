@@ -15,8 +15,8 @@ from virtual.cluster import InProcessTransport, VirtualClock, run_sync
 from capi.reconciler import BackendReconciler
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_autoscaler.lifecycle.drain.eviction import PodEvictor
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 from homelab_autoscaler.runtime import Client, ClientConfig, MergePatch, NotFoundError

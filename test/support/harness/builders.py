@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT
 

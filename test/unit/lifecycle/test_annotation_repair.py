@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, shutdown_sequence
+from homelab_autoscaler.lifecycle.rules.annotation_repair import find_repairs, shutdown_sequence
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 

@@ -8,7 +8,7 @@ from harness.builders import NOW, Builders, timestamp_at
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.boot import current_records, node_marker, with_startup
+from homelab_autoscaler.lifecycle.observation.boot import current_records, node_marker, with_startup
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand

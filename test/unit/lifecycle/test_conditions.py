@@ -3,7 +3,7 @@
 import pytest
 from harness.builders import NOW
 
-from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.lifecycle.rules import conditions
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from transitions import MachineError
 
 from homelab_autoscaler import phase
 from homelab_autoscaler.lifecycle import fsm
-from homelab_autoscaler.lifecycle.transition import EndEvent, RequeueError, TransitionContext
+from homelab_autoscaler.lifecycle.operation.transition import EndEvent, RequeueError, TransitionContext
 from homelab_autoscaler.phase import MachineState, Operation
 
 SPECIFIED = {

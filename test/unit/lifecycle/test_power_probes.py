@@ -2,7 +2,7 @@
 
 import pytest
 
-from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
+from homelab_autoscaler.lifecycle.probes import power_mismatch_condition
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.job_identity import slot_of_probe
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord

@@ -15,11 +15,11 @@ from homelab_api.v2alpha1 import NodeReclaimStatus, PowerState
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import recorded_job_names
-from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
-from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
-from homelab_autoscaler.lifecycle.snapshot_readers import node_of_scheduled_machine
-from homelab_autoscaler.lifecycle.status.conditions import last_job_failure
+from homelab_autoscaler.lifecycle.observation.identity import IdentityCheck
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import node_of_scheduled_machine
+from homelab_autoscaler.lifecycle.operation.unsuspend import check_guards
+from homelab_autoscaler.lifecycle.rules.conditions import last_job_failure
 from homelab_autoscaler.phase import (
     MachineState,
     Operation,

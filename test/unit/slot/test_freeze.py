@@ -6,10 +6,10 @@ import pytest
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.lifecycle import pause
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
-from homelab_autoscaler.lifecycle.pause import updated_claim_pause
+from homelab_autoscaler.lifecycle.rules import pause
+from homelab_autoscaler.lifecycle.rules.pause import updated_claim_pause
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze

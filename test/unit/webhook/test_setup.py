@@ -9,7 +9,7 @@ from runtime_helpers import FakeClock
 from upstream import five_spot
 
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.client.client import ObjectList
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, NotReadyError

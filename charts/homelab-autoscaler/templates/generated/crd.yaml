@@ -235,7 +235,7 @@ spec:
                   description: 'What happens to a machine without an owner that is powered on manually, for example for maintenance.'
                   properties:
                     keepFor:
-                      description: 'Keep the machine on for this time, at most 30d. With an activity check or a probe, the idle timeout is the minimum.'
+                      description: 'Keep the machine on for this time, at most 30d. With a check or a probe, the idle timeout is the minimum.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:

@@ -21,8 +21,8 @@ from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RETURN_NOW, MachineCondition, MachineReason
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.lifecycle.drain.eviction import is_node_empty
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch
-from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.auto_return import (
     capi_return_time,

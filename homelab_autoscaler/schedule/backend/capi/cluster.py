@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import MachineCondition
     from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.drain.eviction import PodEvictor
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.slot.node_protection import NodeProtection

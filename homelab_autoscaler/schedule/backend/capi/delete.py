@@ -26,8 +26,8 @@ from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, MachineCondition, MachineReason
 from homelab_api.meta import format_time
+from homelab_autoscaler.lifecycle.drain.eviction import is_node_empty
 from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
-from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause
 from homelab_autoscaler.schedule.backend.capi.drain import advance_drain

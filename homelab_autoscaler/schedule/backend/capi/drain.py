@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import VolumeAttachment
 from homelab_api.meta import join_first
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import describe_return, drain_toleration
-from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
-from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+from homelab_autoscaler.lifecycle.drain.eviction import is_overdue
+from homelab_autoscaler.lifecycle.drain.policy import describe_return, drain_toleration
+from homelab_autoscaler.lifecycle.drain.volumes import VolumeReader
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN, pre_drain_hooks
 

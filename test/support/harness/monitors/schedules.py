@@ -25,7 +25,7 @@ from harness.monitors.base import (
 from harness.monitors.user_requests import read_record
 from harness.record import ObjectChange, PowerChange
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_autoscaler.lifecycle.slot_objects import effective_schedule
+from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.grace import DEFAULT_TIMEOUT, drain_timeout
 from homelab_autoscaler.schedule.parser import duration_or_default

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
+from homelab_autoscaler.lifecycle.drain.eviction import needs_eviction
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.ups.state import resume_annotation
 from kube_sandbox.apimachinery import resources

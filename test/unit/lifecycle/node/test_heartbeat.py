@@ -3,7 +3,7 @@
 import pytest
 
 from homelab_api.core import Lease
-from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
+from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
 

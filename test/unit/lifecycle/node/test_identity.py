@@ -5,7 +5,7 @@ from dataclasses import asdict
 import pytest
 
 from homelab_api.core import CoreNode
-from homelab_autoscaler.lifecycle.node.identity import (
+from homelab_autoscaler.lifecycle.observation.identity import (
     IdentityChangeTracker,
     IdentityCheck,
     IdentityChecker,

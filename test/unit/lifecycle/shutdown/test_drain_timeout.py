@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
+from homelab_autoscaler.lifecycle.drain.policy import (
     claim_drain_timeout,
     current_drain_start,
     effective_drain_spec,

@@ -5,7 +5,7 @@ from runtime_helpers import FakeClock
 
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
-from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor, needs_ejection
+from homelab_autoscaler.lifecycle.drain.eviction import PodEvictor, needs_ejection
 from homelab_autoscaler.runtime import NotFoundError, TooManyRequestsError
 from homelab_autoscaler.runtime.errors import ForbiddenError, InternalServerError
 

@@ -1,6 +1,6 @@
 import pytest
 
-from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
+from homelab_autoscaler.lifecycle.rules.mass_failure import (
     delayed_until,
     detect_mass_failure,
     detect_partial_recovery,

@@ -14,7 +14,7 @@ from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.crd import DEFINITIONS
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
+from homelab_autoscaler.lifecycle.drain.eviction import needs_eviction
 from homelab_autoscaler.runtime.client.decoding import parse_document, to_model
 from homelab_autoscaler.runtime.errors import TransportError
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from homelab_autoscaler.lifecycle.drain.eviction import PodEvictor
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.schedule.backend.capi.cluster import NodeCluster
 from homelab_autoscaler.schedule.backend.capi.workload.connection import WorkloadConnection

@@ -1,0 +1,181 @@
+"""Pauses, aborts or rolls back a shutdown that has not sent its power command.
+
+- `pause_drain`: the pool is frozen. The Node stays cordoned and the slot stays locked.
+- `abort`: the shutdown is cancelled. The Node is uncordoned and the lock is released.
+- `roll_back`: the API server denied a request. Like `abort`, but the shutdown is also removed from the attempt count
+  and from the progress record.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
+from homelab_autoscaler.lifecycle.guards.base import Blocked, DeniedJob, Effect
+from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon, undrain_patch
+from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.runtime import ApiError, patch_metadata
+from homelab_autoscaler.slot.job_identity import is_requested_by
+from homelab_autoscaler.slot.lock import LockKind
+from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
+
+if TYPE_CHECKING:
+    from homelab_api.core import Job
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.operation.transition import TransitionContext
+
+
+def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
+    """Handle a shutdown that a guard blocked after its Job was created.
+
+    With `Effect.DELAY`, the Job is deleted and the Node stays cordoned. With `CANCEL`, the Job is deleted and the
+    shutdown is aborted. With `PAUSE`, nothing changes.
+    """
+    job = ctx.require_job()
+    if blocked.effect is Effect.DELAY:
+        delete_and_uncount_job(ctx)
+    elif blocked.effect is Effect.CANCEL and ctx.deps.jobs.cancel(job):  # A Job that may have run counts as lost.
+        abort(ctx.deps, ctx.snapshot, blocked.message)
+
+
+def delete_and_uncount_job(ctx: TransitionContext) -> None:
+    """Delete the suspended Job and take back its attempt. The lock stays, and the Job's name can be used again."""
+    ctx.deps.jobs.delete(ctx.require_job())
+    uncount_job(ctx.deps, ctx.snapshot, ctx.require_job())
+
+
+def uncount_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
+    """Take back the attempt of a deleted Job that certainly never ran."""
+    claim = next((entry for entry in snapshot.claims if is_requested_by(job, entry.uid)), None)
+    if claim is not None:
+        deps.claim_status.revert_shutdown_attempt(claim, job.name)
+        return
+    # Without a claim, the attempt is in the progress record. `acquire` writes the record and keeps the lock.
+    slot = deps.locks.latest_slot(snapshot.slot)
+    record = ShutdownProgress.read(slot)
+    if record.last_attempt_job_name == job.name:
+        annotations = record.without_attempt().to_annotation()
+        deps.locks.acquire(slot, LockKind.SCALE_DOWN, annotations)
+
+
+def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
+    """Abort a shutdown whose Job has not run: remove the cordon and taint and release the lock.
+
+    `reason` is the message of the event. The default states that the machine was requested again.
+
+    If the uncordon is denied, the lock is still released. The readiness gate retries the uncordon and reports errors.
+    The Node also stays cordoned while the command of an earlier Job may still take effect.
+    """
+    uncordon_error = None
+    if snapshot.node is not None and not snapshot.command.may_take_effect:
+        _, uncordon_error = deps.node_writer.try_apply(snapshot.node, undrain_patch(snapshot.node))
+    unlock_as_aborted(deps, snapshot)
+    message = reason or f"machine {snapshot.slot.name} was claimed again"
+    deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, message)
+    if uncordon_error is not None and snapshot.node is not None:
+        message = (
+            f"cannot uncordon node {snapshot.node.name}: {uncordon_error.message}. Run `kubectl uncordon "
+            f"{snapshot.node.name}`"
+        )
+        deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_DENIED, message)
+
+
+def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
+    """Abort the shutdown of a slot whose Group is gone, unless its Job may have run. Return whether it was aborted."""
+    snapshot = deps.uncached_snapshots.read(*cached.key) if cached.shutdown_progress.in_progress else None
+    if snapshot is None or snapshot.group is not None or not snapshot.shutdown_progress.in_progress:
+        return False
+    if snapshot.unrecorded_shutdown_job or snapshot.missing_shutdown_job or deps.locks.conflict(snapshot.slot):
+        return False
+    if not all(deps.jobs.cancel(job) for job in snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)):
+        return False
+    abort(deps, snapshot, "the slot has no Group")
+    return True
+
+
+def end_grace_period_without_group(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+    """Uncordon the Node if its Group disappears during a schedule's grace period. No shutdown will follow."""
+    is_shutting_down = snapshot.shutdown_progress.in_progress or snapshot.command.may_take_effect
+    is_own_node = any(claim.committed for claim in snapshot.claims)  # Another slot may name the same Node.
+    if is_own_node and has_grace_cordon(snapshot.node) and not is_shutting_down:
+        deps.node_writer.uncordon(snapshot.node_name)
+
+
+def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Pause a drain in progress during a freeze. Return whether the slot was patched.
+
+    The pause is recorded now, so that the drain timeout restarts afterwards even if the operator has crashed.
+    """
+    if snapshot.freeze is None or not snapshot.shutdown_progress.in_progress or current_drain_start(snapshot) is None:
+        return False
+    if snapshot.unrecorded_shutdown_job is not None or snapshot.missing_shutdown_job:
+        return False  # The drain is over.
+    annotations = snapshot.shutdown_progress.with_drain_paused().to_annotation()
+    patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
+    return True
+
+
+def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:
+    """Release the lock and record that the shutdown has ended without sending a power command.
+
+    If `job_name` is given and the shutdown in progress uses another Job, nothing changes.
+    """
+    slot = deps.locks.latest_slot(snapshot.slot)
+    record = ShutdownProgress.read(slot)
+    if job_name and record.in_progress and record.job_name != job_name:
+        return
+    annotations: dict[str, str | None] = {}
+    if record.in_progress:
+        annotations |= record.aborted().to_annotation()
+    deps.locks.release_and_annotate(slot, annotations)
+
+
+def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
+    """Roll back a shutdown whose Job is unsuspended but whose pod the API server denies.
+
+    This runs in the slot controller and not in the Job monitor. Otherwise the slot controller could find the Job
+    deleted before the progress record shows the rollback, and assume that the Job has run.
+
+    Returns:
+        When to check again, or None if there is nothing to wait for.
+    """
+    job = next(iter(snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)), None)
+    if job is None or job.deleting or not was_unsuspended_by_operator(job):
+        return None
+    denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
+    if denial_message:
+        roll_back(deps, snapshot, job.name, denial_message)
+        return deps.after_requeue_delay(snapshot.now)
+    pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
+    if pod_check_at is not None and pod_check_at <= snapshot.now:
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # The pod is overdue, so keep polling.
+    return pod_check_at
+
+
+def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason: str) -> None:
+    """Undo a shutdown because the API server denied a request after the drain. No attempt is counted.
+
+    The cordon and taint are removed first, because they keep pods off the Node. If the operator crashes before the
+    last step, the progress record is still in progress and the next reconcile runs into the same denial. A denial of
+    the uncordon or of the claim update does not stop the remaining steps.
+    """
+    claim = snapshot.owning_claim
+    # `api_denied` delays the retry. The next reconcile would otherwise repeat the shutdown immediately.
+    deps.denied_jobs[snapshot.key] = DeniedJob(
+        Operation.SHUTDOWN_NODE, claim.uid if claim else "", snapshot.now, reason, snapshot.off_orders
+    )
+    if snapshot.node is not None and not snapshot.command.may_take_effect:
+        deps.node_writer.uncordon(snapshot.node.name)
+    if claim is not None:
+        with suppress(ApiError):
+            deps.claim_status.revert_shutdown_attempt(claim, job_name)
+    slot = deps.locks.latest_slot(snapshot.slot)
+    record = ShutdownProgress.read(slot).rolled_back(job_name)
+    deps.locks.release(slot, record.to_annotation())
+    deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, f"Job {job_name} was cancelled: {reason}")

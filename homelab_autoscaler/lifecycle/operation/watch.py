@@ -1,0 +1,144 @@
+"""Keeps checking an unsuspended Job, because scheduling its pod and pulling its image can take minutes.
+
+Until the power command has begun, the Job is stopped if a guard blocks its operation or if the Node is no longer
+drained. A command that has begun is left to finish.
+
+The container can start while the Job is being stopped. So the operation is rolled back only if it is certain that the
+container never ran. Otherwise the Job counts as lost. See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api import names
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.guards.base import GuardInput
+from homelab_autoscaler.lifecycle.guards.table import first_blocker
+from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
+from homelab_autoscaler.lifecycle.lock import LockHeldError
+from homelab_autoscaler.lifecycle.operation import rollback
+from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.slot.boot_record import cancel_startup
+from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import Job
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
+
+log = structlog.get_logger(__name__)
+
+_RUNNING_POLL_FACTOR: Final = 5
+"""Once the shutdown command runs, the Node's pods are listed this many times less often."""
+
+
+def watch_job(deps: Dependencies, cached: SlotSnapshot) -> datetime | None:
+    """Check the slot's unsuspended Job, if it has one. Return when to check again, or None to wait for an event."""
+    job = _find_unsuspended_job(cached)
+    if job is None:
+        return None
+    if _needs_action(deps, cached, job) and (uncached := deps.uncached_snapshots.read(*cached.key)) is not None:
+        stop_job_if_obsolete(deps, uncached)
+    if job_type(job) != names.JOB_TYPE_SHUTDOWN:
+        return None
+    factor = _RUNNING_POLL_FACTOR if job.status.ready else 1
+    return cached.now + timedelta(seconds=deps.settings.drain_interval * factor)  # Pods are not watched.
+
+
+def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
+    """Restore the drain, and stop the slot's unsuspended Job if its power command must not run and has not begun."""
+    job = _find_unsuspended_job(uncached)
+    if job is None:
+        return
+
+    def store(record: ShutdownProgress) -> None:
+        patch_metadata(deps.client, uncached.slot, {"annotations": record.to_annotation()})
+
+    is_shutdown = job_type(job) == names.JOB_TYPE_SHUTDOWN
+    reason = _guard_message(deps.operator, deps.settings, uncached, job)
+    is_blocked = bool(reason)
+    if not is_blocked and is_shutdown and deps.drainer.step(uncached, store, already_reported=True) is not None:
+        reason = f"node {uncached.node_name} is no longer drained"
+    if not reason or deps.pods.has_command_begun(job):
+        if is_blocked and is_shutdown:
+            deps.drainer.keep_pods_away(uncached)
+        return
+    log.info("stopping Job before its power command", slot=uncached.slot.name, job=job.name, reason=reason)
+    deps.job_stopper.stop(uncached, job)
+    event_reason = events.SCALE_DOWN_DEFERRED if is_shutdown else events.SCALE_UP_DEFERRED
+    deps.recorder.event(uncached.slot, "Normal", event_reason, f"Job {job.name} was stopped: {reason}")
+
+
+def resolve_stopped_job(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Roll back the operation of a stopped Job if it never ran. Return True if the slot needs another reconcile first.
+
+    Raises:
+        ConflictError: The slot or its claim changed since it was read.
+    """
+    stopped = deps.job_stopper.stopped_job(snapshot)
+    if stopped is None:
+        return False
+    job = stopped.job
+    run_status = deps.pods.run_status(job, stopped.stopped_at, snapshot.now)
+    is_cache_stale = any(entry.uid == job.uid and not entry.deleting for entry in snapshot.jobs)
+    if run_status is RunStatus.UNDETERMINED or is_cache_stale:
+        deps.jobs.stop_orphaned_pods(snapshot.slot)
+        return True
+    never_ran = run_status is RunStatus.NEVER_RAN
+    if never_ran:
+        log.info("stopped Job never ran", slot=snapshot.slot.name, job=job.name)
+        with suppress(LockHeldError):  # The Job then counts as lost.
+            _roll_back(deps, snapshot, job)
+    deps.job_stopper.forget(snapshot)
+    return never_ran
+
+
+def _roll_back(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
+    """Undo what was recorded for the Job. The next reconcile retries or aborts the operation, as the guards decide."""
+    if job_type(job) == names.JOB_TYPE_SHUTDOWN:
+        rollback.uncount_job(deps, snapshot, job)
+        return
+    claim = snapshot.owning_claim
+    if claim is not None and claim.wants_machine and is_requested_by(job, claim.uid):
+        deps.claim_status.reset_startup(claim, f"Job {job.name} was stopped before it ran")
+    job_id = identify_job(job)
+    if job_id is not None and (annotations := cancel_startup(snapshot.slot, job_id.requester_uid)):
+        deps.locks.release_and_annotate(snapshot.slot, annotations)
+
+
+def _find_unsuspended_job(snapshot: SlotSnapshot) -> Job | None:
+    """Return the startup or shutdown Job that the operator has unsuspended and that has not finished, or None."""
+    jobs = snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN)
+    return next((job for job in jobs if not (job.suspended or job.deleting) and was_unsuspended_by_operator(job)), None)
+
+
+def _needs_action(deps: Dependencies, cached: SlotSnapshot, job: Job) -> bool:
+    """Return whether the caches suggest that the Job must be stopped or the drain must be restored."""
+    if _guard_message(deps.operator, deps.settings, cached, job) and not job.status.ready:
+        return True
+    return job_type(job) == names.JOB_TYPE_SHUTDOWN and deps.drainer.is_disturbed(cached)
+
+
+def _guard_message(operator: OperatorState, settings: Settings, snapshot: SlotSnapshot, job: Job) -> str:
+    """Return why a guard blocks the Job's operation, or ""."""
+    is_startup = job_type(job) == names.JOB_TYPE_STARTUP
+    claim = snapshot.owning_claim
+    if is_startup and snapshot.extra_claims and not snapshot.is_reclaimed and snapshot.freeze is None:
+        return ""  # The newer claim is about to wait for this startup.
+    operation = Operation.START_NODE if is_startup else Operation.SHUTDOWN_NODE
+    # The Job may have been created for an earlier claim. It serves the current one if that needs the same operation.
+    inputs = GuardInput(operation, snapshot, settings, operator, claim.uid if claim else "", job)
+    blocked = first_blocker(inputs)
+    return blocked.message if blocked else ""

@@ -1,0 +1,36 @@
+"""When a standalone machine or a host stays on without a claim. See docs/concepts/power-off.md."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+
+LEFT_ON: Final = "LeftOn"
+NO_SHUTDOWN: Final = "the slot has no shutdown, so the operator only wakes the machine"
+HOST_WITHOUT_CHECK: Final = (
+    "it is the host of other machines, so only an activity check allows a power-off. Set spec.activityCheck"
+)
+
+
+def why_left_on(snapshot: SlotSnapshot) -> str:
+    """Return why the operator does not power the machine off when its claim ends, or "" if it does."""
+    spec = snapshot.slot.spec
+    if (spec.probe is None and not snapshot.is_host) or spec.unsupported_reason:
+        return ""
+    if not spec.has_shutdown:
+        return NO_SHUTDOWN
+    if spec.activity_check is None and snapshot.is_host:
+        return HOST_WITHOUT_CHECK
+    if spec.activity_check is None and not (snapshot.keep_off or snapshot.is_tested_off or snapshot.is_forced_off):
+        return (
+            "the slot has no activity check, so only a user or a power cut powers the machine off. Set "
+            f"spec.activityCheck, or run `homelab-autoscaler keep-off {snapshot.slot.name}`"
+        )
+    return ""
+
+
+def is_left_on(snapshot: SlotSnapshot) -> bool:
+    """Return whether no shutdown follows or is under way, so that no finalizer has to wait for one."""
+    return bool(why_left_on(snapshot)) and not (snapshot.unfinished_jobs() or snapshot.shutdown_progress.in_progress)

@@ -1,0 +1,121 @@
+"""The requests that come from a person: the stored ones, a power test and a manual power-on."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_autoscaler.claim.sources import (
+    ADOPTION,
+    MANUAL,
+    MANUAL_POWER_ON,
+    POWER_TEST,
+    SCRIPT,
+    has_idle_timeout_ended,
+)
+from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.claim.validation import invalid_claim_fields
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
+from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
+from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, On, why_unreadable
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.rules.requests import RequestInput
+    from homelab_autoscaler.slot.requests import StoredRequests
+
+
+def stored_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Yield the requests in the slot's record. An unreadable record or an invalid claim keeps a running machine on."""
+    snapshot, record = inputs.snapshot, updated_record(inputs)
+    if problem := why_unreadable(snapshot.slot):
+        yield MachineRequest(MANUAL, "unknown", wakes=False, end=f"while {problem}")
+    claim = snapshot.live_claim
+    if claim and any(invalid_claim_fields(claim)) and not On(claim.spec.expires_at).is_over(snapshot.now):
+        end = f"until its invalid claim {claim.name} is deleted"
+        yield MachineRequest(MANUAL, claim.spec.requested_by or "", claim.spec.expires_at, wakes=False, end=end)
+    if record.on:
+        yield MachineRequest(MANUAL, record.on.by, record.on.until)
+    for key, script in record.scripts.items():
+        # With the `until` of a running command, each renewal would change the status.
+        running, ended = (
+            MachineRequest(SCRIPT, script.by, is_polled=True),
+            MachineRequest(SCRIPT, "ended", script.until, wakes=False),
+        )
+        yield ended if key == ENDED_SCRIPTS else running
+    if record.untested:
+        yield MachineRequest(POWER_TEST, "not run yet", wakes=_awaits_boot_after_power_cut(snapshot))
+    if record.adopted:
+        yield MachineRequest(ADOPTION, wakes=_awaits_boot_after_power_cut(snapshot))
+
+
+def updated_record(inputs: RequestInput) -> StoredRequests:
+    """Return the record that the slot should have now."""
+    snapshot, record, claim = inputs.snapshot, inputs.snapshot.stored_requests, inputs.snapshot.owning_claim
+    if snapshot.is_reclaimed and not snapshot.is_returning:
+        record = replace(record, on=None, adopted=False)
+    if record.untested and has_passed_test(snapshot.slot):
+        record = replace(record, untested=False, adopted=True)
+    if record.adopted and claim and has_idle_timeout_ended(claim):
+        record = replace(record, adopted=False)
+    if (record.adopted or record.untested) and not snapshot.is_running:
+        # Otherwise they would keep the machine on after its next boot, whatever that boot is for.
+        if record.off or snapshot.has_kill_switch_on:
+            record = replace(record, adopted=False, untested=False)
+        elif inputs.operator.schedules.why_closed(snapshot):
+            record = replace(record, adopted=False)
+    if record.off and record.off.forced_at and _has_forced_boot_ended(snapshot, record.off.forced_at):
+        record = replace(record, off=replace(record.off, forced_at=None))
+    return record
+
+
+def _has_forced_boot_ended(snapshot: SlotSnapshot, forced_at: datetime) -> bool:
+    is_new_boot = snapshot.boot.manual and (snapshot.boot.since or forced_at) > forced_at
+    return is_new_boot or not (snapshot.may_be_running or snapshot.take_back.claim)
+
+
+def _awaits_boot_after_power_cut(snapshot: SlotSnapshot) -> bool:
+    """Return whether a power cut has ended the machine's claim, and the machine has not been ready since."""
+    claim, last = snapshot.owning_claim, snapshot.slot.status.last_claim
+    if claim is not None and claim.status.ready_at:
+        return Reason.UPS_SHED in {claim.status.reason, end_reason(claim)}
+    resumed_at = snapshot.group.status.ups.resumed_at if snapshot.group and snapshot.group.status.ups else None
+    if last is None or resumed_at is None:
+        return last is not None and last.reason is Reason.UPS_SHED
+    has_boot_failed = last.last_failure_at and last.call in {ADOPTION.call, POWER_TEST.call}
+    # If the power cut ends during the shutdown, a second claim supersedes the one that was released.
+    was_superseded = last.reason is Reason.SUPERSEDED and last.scaled_down_at and last.scaled_down_at <= resumed_at
+    return bool(has_boot_failed or was_superseded or last.reason is Reason.UPS_SHED)
+
+
+def power_test_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Request the boot of a power test, and the boot that undoes an interrupted test."""
+    snapshot, test = inputs.snapshot, PowerTest.read(inputs.snapshot.slot)
+    if test is None or is_test_over(snapshot):
+        return
+    if not test.is_active(snapshot.now):
+        yield MachineRequest(POWER_TEST, "interrupted", end="until the machine is back")
+    elif test.boots:
+        yield MachineRequest(POWER_TEST, until=test.until)
+
+
+def is_test_over(snapshot: SlotSnapshot) -> bool:
+    """Return whether the slot's power test has ended, and has no boot left to make."""
+    test, claim, last = PowerTest.read(snapshot.slot), snapshot.live_claim, snapshot.slot.status.last_claim
+    if test is None or snapshot.is_reclaimed or snapshot.keep_off or snapshot.has_kill_switch_on:
+        return True
+    if test.is_active(snapshot.now):
+        return False
+    has_failed = last is not None and last.last_failure_at is not None and last.last_failure_at >= test.until
+    return not test.was_running or has_failed or (claim is not None and claim.phase is ClaimPhase.READY)
+
+
+def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
+    """Keep a machine on for a while after a boot without a claim."""
+    snapshot = inputs.snapshot
+    if (snapshot.is_running or snapshot.live_claim) and (until := snapshot.kept_on_until):
+        yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)
