@@ -244,6 +244,7 @@ FULL_OBJECTS = [
             phase=SlotPhase.DRAINING,
             claim="w1-7f4b9c00",
             requests=REQUESTS,
+            power_off_delays=[{"reason": "InUse", "message": "in use: guest 100 is running"}],
             last_claim=LastClaim(
                 name="w1-00000000",
                 uid="u",
