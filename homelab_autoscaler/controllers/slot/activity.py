@@ -65,7 +65,7 @@ def _needs_baseline(snapshot: SlotSnapshot) -> bool:
     """Return whether the idle timeout is running for a machine whose check measures its load."""
     claim = snapshot.owning_claim
     is_idle = snapshot.kept_on_until or (claim is not None and release_due_at(claim, snapshot.group))
-    return bool(is_idle) and snapshot.is_running and has_counters(snapshot.slot)
+    return bool(is_idle) and snapshot.is_running and not snapshot.is_reclaimed and has_counters(snapshot.slot)
 
 
 def _advance(
