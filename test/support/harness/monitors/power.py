@@ -24,7 +24,14 @@ from harness.monitors.base import (
     requests_machine,
     unsuspended_job,
 )
-from harness.monitors.ground_truth import has_kill_switch, is_forced_off, is_frozen, is_start_blocked_by_ups, is_wake
+from harness.monitors.ground_truth import (
+    has_kill_switch,
+    is_forced_off,
+    is_frozen,
+    is_shed,
+    is_start_blocked_by_ups,
+    is_wake,
+)
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
@@ -182,6 +189,7 @@ class BoundedCommands(Monitor):
     """Limits hold for startup attempts, machines on per pool, power-ons per claim and shutdowns per hour.
 
     Once the hourly shutdown limit is reached, the next shutdown must be forced, or wait for the flapping pause.
+    A shutdown in a power cut restarts the count.
     """
 
     guarantee = "S6"
@@ -205,6 +213,8 @@ class BoundedCommands(Monitor):
             # A Job that was stopped before it ran is created again with the same name, and counts once.
             shutdowns = self._shutdowns.setdefault(job_slot(job), {})
             shutdowns.pop(job["metadata"]["name"], None)
+            if is_shed(job_slot(job), state):
+                shutdowns.clear()
             recent = [at for name, at in shutdowns.items() if at > entry.at - window and not sent_nothing(name, state)]
             shutdowns[job["metadata"]["name"]] = entry.at
             in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.shutdown_pause)

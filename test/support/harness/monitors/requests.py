@@ -193,12 +193,13 @@ def _possible_sources(slot: str, at: datetime, state: ReplayState) -> set[str]:
     dependents = (
         other["metadata"]["name"] for other in state.all("slot") if slot in other["spec"].get("dependsOn", ())
     )
+    has_keep_for = "manualPowerOn" in (group_of(slot, state) or {}).get("spec", {})
+    is_kept_after_boot = has_keep_for or body["spec"].get("activityCheck") or state.is_standalone(slot)
     evidence = {
         "Adopt": read_record(body).adopted,
         "Dependency": any(state.claims(name) or state.is_on(name) for name in dependents),
         "IncreaseSize": has_workload(slot, state),
-        "ManualPowerOn": "manualPowerOn" in (group_of(slot, state) or {}).get("spec", {})
-        and (state.is_on(slot) or node_ready(slot, state) == "True"),
+        "ManualPowerOn": is_kept_after_boot and (state.is_on(slot) or node_ready(slot, state) == "True"),
         "Rollout": rollouts and rollouts.active,
         "Schedule": schedules_of(slot, state),
         "WakeOnDemand": may_wake_on_demand(slot, state),

@@ -252,8 +252,10 @@ class _Scenario:
             return claim is None or claim.phase == "pending"
         if claim is not None:
             return claim.phase == "ready" and not claim.deleting and self.homelab.takes_pods(machine.name)
-        is_scheduled = _is_in_window(self.homelab.schedule(machine), cluster.time.now())
-        return self._is_off(machine) and not is_scheduled and not machine.claimed_without_end
+        schedule = self.homelab.schedule(machine)
+        is_killed = schedule is not None and schedule.spec.kill_switch
+        is_wanted = _is_in_window(schedule, cluster.time.now()) or machine.claimed_without_end
+        return self._is_off(machine) and (is_killed or not is_wanted)
 
     def _is_off(self, machine: Machine) -> bool:
         cluster = self._cluster
@@ -326,7 +328,7 @@ class _OptInScenario(_Scenario):
 
 
 def _is_in_window(schedule: ScheduledMachine | None, now: datetime) -> bool:
-    if schedule is None or not schedule.spec.is_enabled or schedule.spec.kill_switch:
+    if schedule is None or not schedule.spec.is_enabled:
         return False
     windows = schedule.to_json()["spec"]["schedule"]["windows"]
     return schedule.spec.mode != "OnDemand" and any(
