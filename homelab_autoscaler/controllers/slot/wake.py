@@ -7,6 +7,7 @@ If a standalone machine has any other startup, its finished Job is not replaced 
 from __future__ import annotations
 
 from contextlib import nullcontext
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -17,7 +18,7 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import blocks_repeated_startup, first_blocker
-from homelab_autoscaler.lifecycle.jobs.command import build_power_command
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
 
 _INTERVAL: Final = timedelta(seconds=40)
 """The time between two wake Jobs. It leaves their pods 20 seconds to start within each minute."""
+_DEVICE_TIMEOUT_SECONDS: Final = 50
+"""Only Wake-on-LAN repeats its command. Any other driver has to end in time for the next wake Job."""
 
 
 def repeat_startup(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
@@ -88,6 +91,8 @@ def _replace_job(deps: ControllerDependencies, snapshot: SlotSnapshot, finished:
     if finished is not None:
         deps.jobs.delete(finished)
     command = build_power_command(slot, PowerAction.ON, options.driver_image(), keep_relay_on=True)
+    if command.request and has_harmless_startup(slot) and not uses_wake_on_lan(slot):
+        command = replace(command, request=replace(command.request, timeout_seconds=_DEVICE_TIMEOUT_SECONDS))
     deps.jobs.create_probe(
         build_job(_job_name(slot), names.JOB_TYPE_WAKE, slot, None, command, options, deps.pool_node_names())
     )

@@ -130,6 +130,16 @@ def test_node_that_ignores_its_shutdown_accepts_a_waiting_pod(create_household, 
     assert household.judges[node.name].accepts_pods
 
 
+def test_guest_that_loses_power_during_its_wake_job_is_started_again(create_household):
+    household = create_household("hypervisor")
+    _, guest = household.machines
+    act(household, Home.claim, guest, 10)
+    act(household, Home.pull_power_cord, guest, 0)
+    household.cluster.until("the guest is started", lambda: guest.machine.is_on, step=0.5)
+    act(household, Home.pull_power_cord, guest, 60)
+    assert guest.machine.is_on
+
+
 @pytest.mark.parametrize(
     ("example", "seed"),
     [
