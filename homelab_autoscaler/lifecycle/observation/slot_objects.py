@@ -20,7 +20,6 @@ from homelab_api.v2alpha1 import (
     UpsState,
 )
 from homelab_autoscaler.claim.stored_requests import current_requests
-from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.observation.identity import IdentityCheck, foreign_namespace
 from homelab_autoscaler.phase import find_owning_claim, superseded_claims
 from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe, observe_probe
@@ -356,25 +355,14 @@ class SlotObjects:
     def return_grace_until(self) -> datetime | None:
         """The end of the grace period in which a returned machine stays on without a claim, or None.
 
-        This keeps the machine from powering off while its owner is still sitting at it. A terminal claim, such as one
-        that failed before the reclaim, counts as no claim. So does a claim that a schedule or the autoscaler is
-        deleting. See docs/design/reclaim.md.
+        This keeps the machine from powering off while its owner is still sitting at it. See docs/design/reclaim.md.
         """
         until = return_grace_end(self.slot)
-        if until is None or self.now >= until:
-            return None
-        claim = self.owning_claim
-        is_unclaimed = claim is None or claim.phase.terminal or is_deleted_automatically(claim)
-        return until if is_unclaimed else None
+        return until if until and self.now < until and self.live_claim is None else None
 
     def claimed_during_return_grace(self, claim: NodeClaim) -> bool:
         """Return whether the claim was created before the return grace period ended."""
         return is_created_before_return_grace_end(claim, self.slot)
-
-
-def is_deleted_automatically(claim: NodeClaim) -> bool:
-    """Return whether a schedule or the autoscaler, and not a person, is deleting the claim."""
-    return claim.deleting and end_reason(claim) not in {Reason.UNCLAIMED, Reason.DELETED_BY_HAND, Reason.KEPT_OFF}
 
 
 def claim_if_responsible(claim: NodeClaim | None) -> NodeClaim | None:

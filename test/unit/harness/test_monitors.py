@@ -566,12 +566,6 @@ VALID_SCENARIOS = {
         lambda: shut_down(mark_reclaim_handled(request_reclaim(booted()))),
     ),
     "R2 after its grace": (NoPowerOffDuringReturnGrace, lambda: shut_down(return_machine(booted(), 60).wait(60))),
-    "R2 withdrawn by hand": (
-        NoPowerOffDuringReturnGrace,
-        lambda: shut_down(
-            return_machine(booted()).put("claim", "c", annotations={names.ANNOTATION_END_REASON: "DeletedByHand"})
-        ),
-    ),
     "R3 while it returns": (
         NoClaimWhileReclaimed,
         lambda: put_reclaim(HistoryBuilder(), deletionTimestamp=timestamp_after(0)).scheduled_claim("c", ""),

@@ -121,7 +121,7 @@ def test_uncached_check_rejects_shutdown_when_claim_is_pending(make):
     assert rejection_reason(snapshot, Operation.SHUTDOWN_NODE, "", job)
 
 
-def test_uncached_check_rejects_automatic_shutdown_in_return_grace_period(make):
+def test_uncached_check_rejects_shutdown_in_return_grace_period(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.at(600).isoformat()}})
     early = make.snapshot(node=make.node(), jobs=[job], slot=slot, at=599)
@@ -134,9 +134,7 @@ def test_uncached_check_rejects_automatic_shutdown_in_return_grace_period(make):
     )
     claim = make.claim(phase="ready", committed=True, deleting=True)
     claim_deleted = make.snapshot(claim, node=make.node(), jobs=[job], slot=slot)
-    assert rejection_reason(claim_deleted, Operation.SHUTDOWN_NODE, claim.uid, job) == "", (
-        "a user requested the shutdown"
-    )
+    assert "returned the machine" in rejection_reason(claim_deleted, Operation.SHUTDOWN_NODE, claim.uid, job)
 
 
 @pytest.mark.parametrize("text", ["", "soon", "2026-03-04T09:48:15"])
@@ -408,10 +406,10 @@ def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, del
     [
         ({"phase": "ready"}, False),
         ({"phase": "failed"}, True),
-        ({"phase": "ready", "deleting": True, "annotations": {names.ANNOTATION_END_REASON: "NodeDeleted"}}, True),
+        ({"phase": "ready", "deleting": True}, True),
     ],
 )
-def test_return_grace_period_applies_when_no_user_requested_the_shutdown(make, claim, kept_on):
+def test_return_grace_period_applies_however_the_last_claim_ended(make, claim, kept_on):
     claim, slot = make.claim(committed=True, **claim), slot_with(make, grace_until=600)
     assert make.snapshot(claim, slot=slot).return_grace_until == (make.at(600) if kept_on else None)
     assert make.snapshot(claim, slot=slot, at=601).return_grace_until is None

@@ -23,7 +23,7 @@ from harness.monitors.ground_truth import is_forced_off
 from harness.record import ObjectChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
-from homelab_api.v2alpha1 import Reason, ReclaimSource
+from homelab_api.v2alpha1 import ReclaimSource
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,7 +61,7 @@ class NoPowerCommandAfterReclaimRequest(Monitor):
 
 
 class NoPowerOffDuringReturnGrace(Monitor):
-    """A returned machine is not powered off during its grace period, unless its claim is deleted or that is forced."""
+    """A returned machine is not powered off during its grace period, unless that is forced."""
 
     guarantee = "R2"
 
@@ -155,12 +155,7 @@ class ReclaimRequestsProcessed(Monitor):
 
 def _is_in_return_grace(slot: str, now: datetime, state: ReplayState) -> bool:
     until = parse_timestamp(annotations(state.objects.get(("slot", slot))).get(names.ANNOTATION_RETURN_UNTIL))
-    end_reasons = {annotations(claim).get(names.ANNOTATION_END_REASON) for claim in state.claims(slot)}
-    return (
-        until is not None
-        and now < until
-        and end_reasons.isdisjoint({Reason.UNCLAIMED, Reason.DELETED_BY_HAND, Reason.KEPT_OFF})
-    )
+    return until is not None and now < until
 
 
 def _needs_explicit_return(reclaim: JsonObject, state: ReplayState) -> bool:
