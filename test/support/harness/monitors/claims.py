@@ -206,7 +206,8 @@ def _is_starting(claim: JsonObject) -> bool:
 class DeletionsComplete(Monitor):
     """A deleted object disappears or reports the NeedsHuman condition.
 
-    A claim that ended because of a reclaim may stay until the machine is returned.
+    A claim that ended because of a reclaim may stay until the machine is returned. Any claim may stay while its
+    slot reports that the machine powers on by itself, which pauses its shutdown.
     """
 
     guarantee = "L3"
@@ -219,8 +220,8 @@ class DeletionsComplete(Monitor):
         for (kind, name), body in state.objects.items():
             if kind not in {"claim", "slot", "group", "schedule", "reclaim", "job", "node"} or not is_deleting(body):
                 continue
-            reclaimed = (
-                kind == "claim" and ended_by_reclaim(body) and bool(reclaims(body["spec"]["slotRef"]["name"], state))
-            )
-            if conditions(body).get("NeedsHuman") != "True" and not reclaimed:
+            slot = body["spec"]["slotRef"]["name"] if kind == "claim" else ""
+            reclaimed = slot and ended_by_reclaim(body) and reclaims(slot, state)
+            is_paused = conditions(state.objects.get(("slot", slot)) or {}).get("PowersOnByItself") == "True"
+            if conditions(body).get("NeedsHuman") != "True" and not (reclaimed or is_paused):
                 yield f"{kind} {name} is stuck in deletion without a NeedsHuman condition"
