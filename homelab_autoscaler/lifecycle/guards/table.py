@@ -65,7 +65,7 @@ class Guard:
 GUARDS: Final = (
     Guard("The machine is reclaimed",
           common.reclaimed, UNTOUCHED, UNTOUCHED, BOTH),
-    Guard("The slot is invalid, or the controller of homecluster-dev/homelab-autoscaler is running",
+    Guard("The slot is invalid, or another project's controller for slots is running",
           common.invalid_slot, UNTOUCHED, UNTOUCHED, BOTH),
     Guard("The operator has not yet read the probe, the UPS or the pods",
           common.unobserved, WAITS, WAITS, BOTH, stops_unsuspended_job=False, is_internal=True),
@@ -89,7 +89,7 @@ GUARDS: Final = (
 
     Guard("The node is protected, or it is not certain which machine or power device this is",
           shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
-    Guard("The machine runs for its owner, who powered it on",
+    Guard("The machine has an owner, and runs a [boot without a claim](../design/boots.md)",
           shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
     Guard("A host, a standalone machine or a machine with an owner does not respond. Any machine stopped responding "
           "while in use, or never booted and cannot be reached. The slot has no shutdown",
@@ -102,7 +102,7 @@ GUARDS: Final = (
           shutdown.waiting_time, WAITS, IGNORED),
     Guard("A dependent is running",
           use.dependent_running, WAITS, WAITS),
-    Guard("The check of a standalone machine or a host reports a guest, with or without a slot",
+    Guard("The check of a standalone machine or a host reports a guest, even one without a slot",
           use.guest_running, WAITS, WAITS),
     Guard("A host's check fails, or the host has no check",
           use.guests_unknown, WAITS, WAITS),

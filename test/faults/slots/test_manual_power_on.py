@@ -11,6 +11,7 @@ from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.node_agent import KubeletTimings
 
@@ -210,3 +211,43 @@ def test_node_that_turns_not_ready_just_before_its_suspend_is_no_wake(cluster):
     cluster.call_in_loop(lambda: agent.set_ready(ready=False, message="container runtime is down"))
     cluster.run(200)
     assert (cluster.get(NodeReclaim, "m"), cluster.power()) == (None, "off")
+
+
+def test_power_button_during_keep_off_keeps_the_machine_on_until_a_later_keep_off(pool):
+    pool.add_machine(boot_seconds=3)
+    user = Actor(pool.client, pool.clock)
+    claims.keep_off(user, pool.slot(), None)
+    power_on(pool)
+    pool.run(200)
+    assert (pool.power(), pool.claims()) == ("up", [])
+    claims.keep_off(user, pool.slot(), None)
+    wait_until_off(pool, within=30)
+
+
+@pytest.mark.slow
+def test_reboot_and_network_outage_neither_end_nor_extend_the_time_after_a_manual_boot(pool):
+    pool.add_machine(boot_seconds=3)
+    power_on(pool)
+    pool.call_in_loop(pool.simulated_machine("m").reboot)
+    pool.run(60)
+    pool.set_behaviour("m", kubelet_hung=True)
+    pool.run(180)
+    pool.set_behaviour("m", kubelet_hung=False)
+    pool.advance_to("09:08")
+    assert job_commands(pool) == []
+    wait_until_off(pool, within=30)
+
+
+@pytest.mark.parametrize("text", [None, "nonsense"])
+@pytest.mark.matrix
+def test_lost_command_record_opens_no_node_that_is_about_to_power_off(cluster, text):
+    cluster.add_machine(boot_seconds=3, stop_seconds=200, announce_shutdown=False)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.until("the command", lambda: PowerOffCommand.read(cluster.slot()).succeeded)
+    cluster.annotate(cluster.slot(), {PowerOffCommand.annotation: text})
+    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    while cluster.power() == "stopping":
+        assert cluster.node().spec.unschedulable
+        cluster.run(10)
+    cluster.until("ready", lambda: any(claim.phase == "ready" for claim in requesting_claims(cluster)), step=10)
+    assert job_commands(cluster) == ["on", "off", "on"]

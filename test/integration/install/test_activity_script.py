@@ -470,6 +470,13 @@ def test_other_use_does_not_hide_that_the_search_for_guests_failed(machine):
     assert machine.answer().startswith("unknown: the check guests failed. ")
 
 
+@pytest.mark.parametrize("drop_in", ["exit 1", "echo unknown: bhyve does not answer"])
+def test_other_use_does_not_hide_a_failed_drop_in_which_may_report_guests(machine, drop_in):
+    machine.write(f"{DROP_INS}/backup", "echo in use: a backup")
+    machine.write(f"{DROP_INS}/bhyve", drop_in)
+    assert machine.answer().startswith("unknown: ")
+
+
 def test_proxmox_task_counts_unless_it_is_a_console(machine):
     task = "task UPID:pve:000A1B2C:0012D687:6790A1B2:{}:100:root@pam:"
     machine.start_as(task.format("vncshell"))
@@ -535,13 +542,13 @@ def test_failing_tool_is_unknown_unless_it_is_unused_or_ignored(machine):
     assert machine.answer() == "idle"
 
 
-def test_hung_check_is_killed_and_does_not_hide_use(machine):
+def test_hung_drop_in_is_killed_and_counts_as_a_failed_check(machine):
     machine.run(f"sed -i s/^TIME_LIMIT=.*/TIME_LIMIT=3/ {CHECK}")
     machine.write(f"{DROP_INS}/hang", "trap '' TERM; sleep 1d")
     assert machine.answer().startswith(f"unknown: the check {DROP_INS}/hang took more than 3 seconds.")
     machine.until("! pgrep -x sleep")
     machine.write(f"{DROP_INS}/stream", "echo in use: a film is playing")
-    assert machine.answer() == "in use: a film is playing"
+    assert machine.answer().startswith("unknown: ")
 
 
 def test_drop_in_without_a_valid_answer_is_unknown(machine):

@@ -287,33 +287,13 @@ def node_since(status, changed, created=-3600):
 
 
 @pytest.mark.parametrize(
-    ("command", "job", "attempted_at", "pending"),
-    [
-        (None, None, None, True),
-        (None, None, -119, True),
-        (None, None, -120, False),
-        (None, None, -121, False),
-        (None, {"end": "Failed"}, None, False),
-        (None, {"end": None}, -500, True),
-        (None, {"end": "Failed", "owner": "other"}, None, True),
-        (None, {"end": "Failed", "kind": "startup"}, None, True),
-        (FAILED, {"end": "Failed"}, None, False),
-        (REFUSED, {"end": "Failed"}, None, True),
-        (UNREACHABLE, {"end": "Failed"}, None, False),
-    ],
+    ("command", "claim_uid", "pending"),
+    [(FAILED, CLAIM_UID, False), (UNREACHABLE, CLAIM_UID, False), (REFUSED, CLAIM_UID, True), (FAILED, "other", True)],
 )
-def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(make, command, job, attempted_at, pending):
-    """The shutdown is pending until a Job of this claim has tried the machine or the last try is 120 s old."""
-    status = {"lastShutdownAttemptAt": attempted_at and timestamp_at(attempted_at)}
-    claim = make.claim(phase="ready", committed=True, deleting=True, **status)
-    jobs = [make.job(**job)] if job else []
-    slot = slot_with(make, None, Boot(claim_uid=CLAIM_UID), command)
-    assert (
-        make.snapshot(
-            claim, node=make.node("Unknown"), heartbeat=Heartbeat.STOPPED, jobs=jobs, slot=slot
-        ).has_pending_shutdown
-        is pending
-    )
+def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(make, command, claim_uid, pending):
+    claim, slot = make.claim(phase="ready", committed=True, deleting=True), slot_after(make, command, claim_uid)
+    snapshot = make.snapshot(claim, node=make.node("Unknown"), heartbeat=Heartbeat.STOPPED, slot=slot)
+    assert snapshot.has_pending_shutdown is pending
 
 
 @pytest.mark.parametrize(

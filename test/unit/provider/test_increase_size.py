@@ -8,6 +8,7 @@ from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, NodeClaim
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.runtime.errors import (
     ApiError,
     BadRequestError,
@@ -18,6 +19,7 @@ from homelab_autoscaler.runtime.errors import (
     UnavailableError,
 )
 from homelab_autoscaler.slot.boot_record import Boot
+from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
 from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 
@@ -234,8 +236,8 @@ def test_slot_without_attempts_left_is_free_again_after_the_cooldown(env, clock,
 def test_slot_is_free_after_its_pending_shutdown_job_succeeds(env):
     env.group()
     (slot,) = env.slots(1)
-    claim = env.claim(slot, phase="failed", reason="StartupJobTimeout")
-    env.job(slot, "shutdown", owner=claim, done="Complete")
+    env.claim(slot, phase="failed", reason="StartupJobTimeout")
+    patch_metadata(env.store, slot, {"annotations": PowerOffCommand(Outcome.SENT, env.clock.now()).to_annotation()})
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == [slot.name]
 
 
