@@ -12,12 +12,13 @@ from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
-from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE, StorageReason
+from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import find_agent_problem
 from homelab_autoscaler.schedule.status import CANNOT_FOLLOW_REASONS
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.node_slots import node_slots
+from homelab_autoscaler.slot.remembered_node import StorageReason
 from homelab_autoscaler.slot.requests import find_keep_off
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, describe_hidden_taints
 from homelab_autoscaler.util.sorting import natural_key

@@ -13,8 +13,9 @@ import re
 import zlib
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
+from enum import StrEnum
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, Self, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypeVar
 
 import orjson
 
@@ -127,6 +128,22 @@ _DISCOVERED_LABELS: Final = ("feature.node.kubernetes.io", "amd.com", "intel.com
 _NFD_LABEL_LIST: Final = "nfd.node.kubernetes.io/feature-labels"
 
 
+class StorageReason(StrEnum):
+    """Why `nodeObjects: Auto` keeps a Node. The values are reasons of the `NodeKept` condition."""
+
+    DRIVER = "StorageDriver"
+    FINALIZER = "Finalizer"
+    VOLUME = "PinnedVolume"
+    UNKNOWN = "StorageUnknown"
+
+
+class LocalStorage(NamedTuple):
+    """A sign of node-local storage, with a clause that describes it."""
+
+    reason: StorageReason
+    detail: str
+
+
 @dataclass(frozen=True)
 class RememberedNode(Record):
     """The hardware IDs, metadata and resources of the machine's last ready node. Remove it to forget all of them."""
@@ -177,6 +194,8 @@ class RememberedNode(Record):
     """The start of that wait. Absent once the boot has been counted."""
     arrived_at: Time | None = None
     """When one of them last appeared during a wait."""
+    local_storage: LocalStorage | None = None
+    """A sign of node-local storage, as a reason and a description. It keeps the Node while the machine is off."""
 
     @classmethod
     @lru_cache(maxsize=256)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import find_condition, new_condition, sanitize_message
@@ -15,14 +16,15 @@ from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
-from homelab_autoscaler.lifecycle.node.retention import is_unreported_driver
+from homelab_autoscaler.lifecycle.node.retention import node_kept_condition
 from homelab_autoscaler.lifecycle.probes import power_mismatch_condition
 from homelab_autoscaler.lifecycle.rules import missing_kubelet
 from homelab_autoscaler.lifecycle.rules.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_condition
 from homelab_autoscaler.phase import Operation, next_event, next_history_expiry
-from homelab_autoscaler.runtime import ConflictError, NotFoundError
+from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
@@ -83,12 +85,16 @@ def report_last_job_failure(_deps: ControllerDependencies, snapshot: SlotSnapsho
 
 
 def report_node_retention(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Report whether the node is kept while the machine is off. A new storage driver is reported before a drain."""
+    """Store a sign of local storage before any drain, and report whether the node is kept while the machine is off."""
     if snapshot.slot.spec.probe:
         return CONTINUE
-    condition = deps.node_deleter.retention.assess(snapshot)
-    result = stop_and_requeue(deps, snapshot) if is_unreported_driver(snapshot.slot, condition) else CONTINUE
-    return result | StepResult(conditions=(condition,))
+    finding, record = deps.node_deleter.retention.assess(snapshot), RememberedNode.read(snapshot.slot)
+    result = StepResult(conditions=(node_kept_condition(snapshot, finding),))
+    if record is None or record.local_storage == finding:
+        return result
+    updated = replace(record, local_storage=finding).bounded()
+    patch_metadata(deps.client, snapshot.slot, {"annotations": updated.to_annotation()})
+    return result | stop_and_requeue(deps, snapshot)
 
 
 def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:

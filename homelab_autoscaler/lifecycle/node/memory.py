@@ -19,6 +19,7 @@ from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import applied_keys
 from homelab_autoscaler.lifecycle.node.features import with_features
+from homelab_autoscaler.lifecycle.node.retention import stored_finding
 from homelab_autoscaler.lifecycle.observation.identity import recorded_identity, reported_identity
 from homelab_autoscaler.phase import labels_in_service
 from homelab_autoscaler.runtime import patch_metadata
@@ -200,6 +201,7 @@ def _record_of(
         annotations=annotations,
         spec_taint_checksums=sorted(from_spec),
         changing_annotations=sorted(changing),
+        local_storage=stored_finding(snapshot),
     )
     record = _without_spec_keys(record.sanitized(), snapshot, node, from_spec)
     return with_features(record, old, snapshot, node, drivers).bounded()

@@ -2,7 +2,7 @@
 
 Storage systems treat a deleted Node as permanently removed, and some then delete its volumes. With `nodeObjects: Auto`,
 the Node is therefore kept if it has any sign of node-local storage. A CSI driver deregisters when its pod stops, so the
-slot's `NodeKept` condition keeps the answer from when the machine last ran. The Node is deleted only if neither that
+slot's `remembered-node` keeps the answer from when the machine last ran. The Node is deleted only if neither that
 answer nor the current one requires it. See docs/guides/storage.md.
 """
 
@@ -10,24 +10,22 @@ from __future__ import annotations
 
 import threading
 from datetime import timedelta
-from enum import StrEnum
 from fnmatch import fnmatchcase
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import find_condition, new_condition, sanitize_message
+from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CSINode, PersistentVolume
 from homelab_api.v2alpha1 import NodeObjects, PowerState, SlotCondition
+from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
 from homelab_autoscaler.phase import is_being_scaled_down
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError
 from homelab_autoscaler.slot.power_off_command import Outcome
-from homelab_autoscaler.slot.remembered_node import is_restricted_label
+from homelab_autoscaler.slot.remembered_node import LocalStorage, RememberedNode, StorageReason, is_restricted_label
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from homelab_api.core import CoreNode
     from homelab_api.core.storage import NodeSelectorTerm
     from homelab_api.meta import Condition
@@ -55,24 +53,8 @@ _DRIVER_STARTUP_TIME: Final = timedelta(minutes=10)
 _VOLUME_LIST_MAX_AGE: Final = 60.0
 """Seconds for which all slots share one list of PersistentVolumes. A deletion always uses a new list."""
 _KEPT: Final = "the Node object is kept while the machine is off, because "
-_ALTHOUGH: Final = ", although "
+_DRIVERS_UNKNOWN: Final = "its CSI drivers are unknown until the machine has booted"
 _MAX_DETAIL_LENGTH: Final = 400
-
-
-class StorageReason(StrEnum):
-    """Why `Auto` keeps a Node. The values are reasons of the `NodeKept` condition."""
-
-    DRIVER = "StorageDriver"
-    FINALIZER = "Finalizer"
-    VOLUME = "PinnedVolume"
-    UNKNOWN = "StorageUnknown"
-
-
-class LocalStorage(NamedTuple):
-    """A sign of node-local storage, with a clause that describes it."""
-
-    reason: StorageReason
-    detail: str
 
 
 class NodeRetention:
@@ -96,22 +78,21 @@ class NodeRetention:
             return False  # A user may have suspended the machine. A running kubelet never registers again.
         if _policy(snapshot) is NodeObjects.DELETE:
             return True
-        reported = _reported_finding(snapshot.slot.status.conditions)
-        return reported is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
+        return stored_finding(snapshot) is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
 
-    def assess(self, snapshot: SlotSnapshot) -> Condition:
-        """Return the slot's `NodeKept` condition.
+    def assess(self, snapshot: SlotSnapshot) -> LocalStorage | None:
+        """Return the finding that the slot's record should have.
 
         A running machine is inspected whatever the pool's setting is, because that can change while the machine is off.
         """
-        finding, node = _reported_finding(snapshot.slot.status.conditions), snapshot.node
+        finding, node = stored_finding(snapshot), snapshot.node
         if node is not None and not snapshot.is_foreign_node and not snapshot.shutdown_progress.in_progress:
             if snapshot.power is PowerState.ON:
                 current = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
                 finding = current if _replaces(current, finding, snapshot) else finding
             elif finding is None and _policy(snapshot) is NodeObjects.AUTO and _configured_reason(snapshot) is None:
                 finding = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
-        return _condition(snapshot, finding)
+        return finding
 
     def _inspect(self, slot: Node, node: CoreNode, max_list_age: float) -> LocalStorage | None:
         """Return the current finding. The driver comes first, because it is the only sign that a shutdown removes."""
@@ -130,7 +111,7 @@ class NodeRetention:
         except ApiError as error:
             errors.append(f"PersistentVolumes cannot be listed: {error.message}")
         if _is_down_since_before_slot(node, slot):
-            errors.append("its CSI drivers are unknown until the machine has booted")
+            errors.append(_DRIVERS_UNKNOWN)
         if not detail and errors:
             detail = f"the node may have local storage, and {errors[0]}"
         return LocalStorage(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH)) if detail else None
@@ -165,23 +146,12 @@ class NodeRetention:
         return name
 
 
-def is_unreported_driver(slot: Node, condition: Condition) -> bool:
-    """Return whether a result of `assess` shows a storage driver that the slot's status does not show yet."""
-    return _is_driver(_reported_finding([condition])) and not _is_driver(_reported_finding(slot.status.conditions))
-
-
-def _is_driver(finding: LocalStorage | None) -> bool:
-    return finding is not None and finding.reason is StorageReason.DRIVER
-
-
-def _reported_finding(conditions: Sequence[Condition]) -> LocalStorage | None:
-    """Return the finding in the `NodeKept` condition. To be safe, one that `Delete` overrides counts as a driver."""
-    condition = find_condition(conditions, SlotCondition.NODE_KEPT)
-    if condition is None or condition.reason not in {*StorageReason, DELETED_DESPITE_STORAGE}:
-        return None
-    if condition.reason == DELETED_DESPITE_STORAGE:
-        return LocalStorage(StorageReason.DRIVER, condition.message.partition(_ALTHOUGH)[2])
-    return LocalStorage(StorageReason(condition.reason), condition.message.removeprefix(_KEPT))
+def stored_finding(snapshot: SlotSnapshot) -> LocalStorage | None:
+    """Return the recorded finding. Without a record, the drivers of a Node that is drained or down are unknown."""
+    record, node = RememberedNode.read(snapshot.slot), snapshot.node
+    if record is None and node is not None and (node.status_unknown or drain_taint_time(node)):
+        return LocalStorage(StorageReason.UNKNOWN, f"the node may have local storage, and {_DRIVERS_UNKNOWN}")
+    return record.local_storage if record else None
 
 
 def _is_down_since_before_slot(node: CoreNode, slot: Node) -> bool:
@@ -217,7 +187,7 @@ def _replaces(current: LocalStorage | None, stored: LocalStorage | None, snapsho
     A driver is also missing after a drain, after Cluster Autoscaler has evicted its pod, and for a while after a boot.
     So a stored finding is dropped only while the node is in normal use.
     """
-    if stored is None or _is_driver(current):
+    if stored is None or (current is not None and current.reason is StorageReason.DRIVER):
         return True
     if current is not None and current.reason is StorageReason.UNKNOWN:
         return False
@@ -249,10 +219,10 @@ def _configured_reason(snapshot: SlotSnapshot) -> tuple[str, str] | None:
     return None
 
 
-def _condition(snapshot: SlotSnapshot, finding: LocalStorage | None) -> Condition:
+def node_kept_condition(snapshot: SlotSnapshot, finding: LocalStorage | None) -> Condition:
+    """Return the slot's `NodeKept` condition for a result of `assess`."""
     kept = _configured_reason(snapshot)
-    # A driver takes precedence over a setting, because the setting can change while the machine is off.
-    if finding is not None and (_is_driver(finding) if kept else _policy(snapshot) is NodeObjects.AUTO):
+    if finding is not None and kept is None and _policy(snapshot) is NodeObjects.AUTO:
         kept = finding.reason, finding.detail
     if kept is not None:
         reason, clause = kept
@@ -262,6 +232,6 @@ def _condition(snapshot: SlotSnapshot, finding: LocalStorage | None) -> Conditio
     elif finding is None or finding.reason is StorageReason.UNKNOWN:
         reason, clause = "PoolSetting", "the Group sets nodeObjects: Delete"
     else:
-        reason, clause = DELETED_DESPITE_STORAGE, f"the Group sets nodeObjects: Delete{_ALTHOUGH}{finding.detail}"
+        reason, clause = DELETED_DESPITE_STORAGE, f"the Group sets nodeObjects: Delete, although {finding.detail}"
     message = f"the Node object is deleted after a power-off, because {clause}"
     return new_condition(SlotCondition.NODE_KEPT, False, reason, message)

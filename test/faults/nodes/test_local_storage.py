@@ -158,16 +158,16 @@ def recreate_slot(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("change", "reason"), [(replace_slot, "StorageDriver"), (recreate_slot, "StorageUnknown")])
+@pytest.mark.parametrize("change", [replace_slot, recreate_slot])
 @pytest.mark.matrix
-def test_node_with_driver_survives_loss_of_stored_answer(cluster, change, reason):
+def test_node_with_driver_survives_loss_of_stored_answer(cluster, change):
     claim = boot(cluster)
     add_driver(cluster)
     uid = cluster.node().uid
     power_off(cluster, claim, lambda: remove_driver(cluster))
     change(cluster)
     cluster.run(5)
-    assert outcome(cluster) == (True, reason)
+    assert outcome(cluster) == (True, "StorageUnknown")
     boot(cluster)
     assert cluster.node().uid == uid
 
@@ -176,6 +176,20 @@ def test_node_with_driver_survives_replacement_of_slot_during_drain(cluster):
     claim = boot(cluster)
     add_driver(cluster)
     power_off(cluster, claim, lambda: (remove_driver(cluster), replace_slot(cluster)))
+    assert outcome(cluster) == (True, "StorageUnknown")
+
+
+def test_node_with_driver_survives_restore_of_slot_without_status(cluster):
+    def restore_without_status():
+        cluster.kill_operator()
+        remove_driver(cluster)
+        cluster.client.patch_status(cluster.slot(), dict.fromkeys(cluster.slot().status.to_json()))
+        assert not cluster.slot().status.conditions
+        cluster.start()
+
+    claim = boot(cluster)
+    add_driver(cluster)
+    power_off(cluster, claim, restore_without_status)
     assert outcome(cluster) == (True, "StorageDriver")
 
 

@@ -308,7 +308,7 @@ def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, operator
 
 @pytest.mark.exhaustive
 def test_node_missing_from_cache_is_drained_using_uncached_reads(cluster):
-    cluster.apply_group(drain={"timeout": "90s", "onTimeout": "Force"})
+    cluster.apply_group(drain={"timeout": "90s", "onTimeout": "Force"}, nodeObjects="Delete")
     cluster.add_machine()
     cluster.operator.paused_kinds.add(CoreNode)
     claim = cluster.create_claim()

@@ -322,7 +322,7 @@ def leave_stale_node(cluster):
     [(True, True, {"StaleNodeDeleted"}), (False, True, set()), (True, False, {"NodeDeletionDenied"})],
 )
 def test_startup_deletes_stale_node_if_pool_and_rbac_allow_it(cluster, delete, allowed, reported):
-    cluster.apply_group(nodeObjects="Auto" if delete else "Keep")
+    cluster.apply_group(nodeObjects="Delete" if delete else "Auto")  # The drivers of that Node are unknown.
     old = leave_stale_node(cluster)
     if not allowed:
         deny_requests(cluster, "DELETE", "/api/v1/nodes/node-m")

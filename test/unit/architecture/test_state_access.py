@@ -118,7 +118,6 @@ READABLE_CONDITIONS = {
     "LOCKED": "selects the reason of a claim that missed its deadline",
     "MACHINE_OBSERVED_OFF": "stores when the kubelet heartbeat stopped",
     "NEEDS_HUMAN": "the type of a guard's result, not read from the API server",
-    "NODE_KEPT": "remembers a storage driver that has deregistered; it only prevents the deletion of a Node",
     "NO_DEADLINE": "records that the operator removed the deadline and has to set a new one",
     "PODS_GONE": "shows that the ejection of a NodeReclaim has begun; without it, the ejection is repeated",
     "POWER_UNKNOWN": "used in messages only",
