@@ -77,8 +77,6 @@ class Constants(BaseModel):
     """Maximum age of the slot data used to create a claim."""
     mass_failure_window: float = 120.0
     """Heartbeats lost within this period count as one mass failure."""
-    mass_failure_stagger: float = 10.0
-    """Time between operations that resume after a mass failure."""
     ups_poll: float = 2.0
     """Interval for reading a UPS."""
     machine_poll: float = 1.0

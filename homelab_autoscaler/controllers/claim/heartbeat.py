@@ -16,34 +16,25 @@ Two conditions of the claim store them:
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
+from homelab_api.v2alpha1 import ClaimCondition, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
 from homelab_autoscaler.claim.status import is_condition_true
-from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.rules.mass_failure import (
-    delayed_until,
     detect_mass_failure,
-    detect_partial_recovery,
-    last_machine_gone_at,
-    pool_claims,
 )
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.maintenance.plan import upgrade_wait_end
-from homelab_autoscaler.slot.node_slots import node_slots
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
-    from homelab_autoscaler.settings import Settings
 
 
 def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
@@ -74,7 +65,7 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
         return next_poll  # The stored loss is not enough to fail the claim. The current snapshot must confirm it.
     # The reboot of an upgrade can take longer than a boot window.
     extension_end = upgrade_wait_end(snapshot)
-    delay_end = extension_end or _mass_failure_delay_end(deps.cached, deps.settings, snapshot, claim)
+    delay_end = extension_end or _mass_failure_delay_end(deps, snapshot, claim)
     if delay_end is not None:
         return min(delay_end, next_poll)
     problem = "the probe has failed" if snapshot.slot.spec.probe else "the kubelet sent no heartbeat"
@@ -121,23 +112,11 @@ def update_kubelet_alive_condition(deps: ControllerDependencies, snapshot: SlotS
     )
 
 
-def _mass_failure_delay_end(
-    cached: CachedObjects, settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim
-) -> datetime | None:
-    """Return the time until which a suspected mass failure delays failing this claim, or None.
+def _mass_failure_delay_end(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Return until when a suspected mass failure delays failing this claim, or None.
 
-    If many machines of a pool lose their heartbeat together, the cause is probably the network and not the machines.
-    The delay also applies after most of them have recovered, because the others may only be slower to come back.
+    The claim waits for one boot window after the pool's delay, which ends at about the same time as its own timer.
     """
-    slots = cached.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
-    claims = pool_claims(node_slots(slots), cached.claims)
-    # Delayed claims fail one at a time, in the order of their UIDs.
-    lost_uids = sorted(other.uid for other in claims if other.phase is ClaimPhase.READY and heartbeat_lost_at(other))
-    position = lost_uids.index(claim.uid) if claim.uid in lost_uids else 0
-    mass_failure = detect_mass_failure(claims, settings) or detect_partial_recovery(claims, settings)
-    if mass_failure is not None:
-        # Wait one more boot window after the pool's delay. That delay also lasts about one boot window, so by itself
-        # it would end almost as soon as the claim's own timer.
-        extended_until = mass_failure.until + boot_window(claim, snapshot.slot, settings)
-        mass_failure = replace(mass_failure, until=extended_until)
-    return delayed_until(mass_failure, position, snapshot.now, settings, previous_at=last_machine_gone_at(claims))
+    failure = detect_mass_failure(deps.operator.pool_claims(snapshot.slot), deps.settings)
+    until = failure.until + boot_window(claim, snapshot.slot, deps.settings) if failure else snapshot.now
+    return until if snapshot.now < until else None

@@ -14,7 +14,7 @@ from homelab_autoscaler.lifecycle.jobs.client import power_request_of
 from homelab_autoscaler.lifecycle.observation.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.rules import activity, conditions, missing_kubelet
 from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence, next_shutdown_attempt
-from homelab_autoscaler.lifecycle.rules.mass_failure import delayed_until, detect_mass_failure
+from homelab_autoscaler.lifecycle.rules.mass_failure import detect_mass_failure
 from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON, NO_SHUTDOWN, why_left_on
@@ -193,9 +193,9 @@ def mass_failure(inputs: GuardInput) -> Blocked | None:
     if claim is not None and claim.active:
         return None
     failure = detect_mass_failure(inputs.operator.pool_claims(snapshot.slot), inputs.settings)
-    # Position 0 means that the shutdown waits only for the common delay, and not for other delayed operations.
-    until = delayed_until(failure, position=0, now=snapshot.now, settings=inputs.settings)
-    return Blocked.from_condition(conditions.mass_failure_suspected(until), until) if until else None
+    if failure is None or snapshot.now >= failure.until:
+        return None
+    return Blocked.from_condition(conditions.mass_failure_suspected(failure.until), failure.until)
 
 
 def return_grace(inputs: GuardInput) -> Blocked | None:
