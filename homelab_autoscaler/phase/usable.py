@@ -14,6 +14,7 @@ from homelab_api.v2alpha1 import PowerState
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from datetime import datetime
 
     from homelab_api.core import CoreNode, Taint
 
@@ -170,3 +171,9 @@ def _describe_blocking_taints(node: CoreNode, readiness_taints: Sequence[Taint])
 def is_usable(node: CoreNode | None, readiness_taints: Sequence[Taint]) -> bool:
     """Return whether the node exists, is Ready, and is not being deleted, cordoned or blocked by a taint."""
     return unusable_reason(node, readiness_taints) is None
+
+
+def drain_taint_time(node: CoreNode) -> datetime | None:
+    """Return the time of the operator's draining taint, or None."""
+    taint = next((taint for taint in node.spec.taints if taint.key == names.TAINT_DRAINING), None)
+    return taint.time_added if taint else None

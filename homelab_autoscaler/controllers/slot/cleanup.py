@@ -98,9 +98,8 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Undo the drain of a machine that was claimed again before its shutdown Job was created."""
     lock = read_lock(snapshot.slot)
-    if lock is None or lock.kind != LockKind.SCALE_DOWN or not deps.locks.can_take(lock):
-        return CONTINUE  # No shutdown has begun, or another process holds its lock.
-    if not _is_drain_obsolete(snapshot):
+    has_begun = snapshot.shutdown_progress.in_progress or (lock is not None and lock.kind == LockKind.SCALE_DOWN)
+    if not has_begun or deps.locks.conflict(snapshot.slot) or not _is_drain_obsolete(snapshot):
         return CONTINUE
     rollback.abort(deps, snapshot)
     deps.locks.clear_stale(snapshot.slot)

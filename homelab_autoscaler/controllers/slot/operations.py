@@ -33,7 +33,6 @@ from homelab_autoscaler.lifecycle.rules.pause import (
     unusable_node_wait,
 )
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
-from homelab_autoscaler.lifecycle.startup import already_on
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
 from homelab_autoscaler.phase import MachineState, Operation, next_event
@@ -270,24 +269,14 @@ def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, j
 
 
 def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Report the wait of a pending claim whose machine is already on.
-
-    An earlier power-off command may still take effect even though its Job is gone. The claim waits to rule that out.
-    Then it waits while another operation holds the slot lock.
-    """
+    """Report that a pending claim whose machine is on waits for an earlier power-off command, or for the lock."""
     claim = snapshot.owning_claim
-    # A committed claim has the operator's finalizer, so it is already past both waits.
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
-    if claim.replaced_uid and snapshot.shutdown_progress.in_progress:
-        return CONTINUE  # The drain that it takes back is only now being aborted.
-    until = already_on.shutdown_possible_until(deps.settings, snapshot, claim)
-    if until is not None:
-        if snapshot.unfinished_jobs():
-            return CONTINUE  # The claim waits for that Job first. The condition is only about Jobs that may be gone.
-        return StepResult(requeue_at=until, conditions=(conditions.earlier_shutdown_possible(until),))
+    if until := snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, deps.settings):
+        return StepResult(until, (conditions.earlier_shutdown_possible(until),))
     conflict = deps.locks.conflict(snapshot.slot)
-    return StepResult(requeue_at=conflict.until, conditions=(conditions.locked(conflict),)) if conflict else CONTINUE
+    return StepResult(conflict.until, (conditions.locked(conflict),)) if conflict else CONTINUE
 
 
 def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

@@ -13,8 +13,9 @@ from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason, UpsState
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
 from homelab_autoscaler.lifecycle.drain.eviction import is_overdue
-from homelab_autoscaler.lifecycle.node.patches import drain_taint_time, is_unschedulable
+from homelab_autoscaler.lifecycle.node.patches import is_unschedulable
 from homelab_autoscaler.lifecycle.observation.slot_objects import is_on_demand_outside_windows
+from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.moved_pods import owner_uid
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress

@@ -24,6 +24,7 @@ from homelab_autoscaler.phase import (
     is_excluded_by_operator,
     is_powered_off_taint,
 )
+from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import RememberedNode, taint_checksum
 
@@ -46,12 +47,6 @@ _ALWAYS_REMOVABLE: Final = {
     },
 }
 _AUTOSCALER_TAINTS: Final = frozenset({names.TAINT_TO_BE_DELETED, names.TAINT_DELETION_CANDIDATE})
-
-
-def drain_taint_time(node: CoreNode) -> datetime | None:
-    """Return the time of the operator's draining taint, or None."""
-    taint = next((taint for taint in node.spec.taints if taint.key == names.TAINT_DRAINING), None)
-    return taint.time_added if taint else None
 
 
 def labels_and_provider_id_patch(node: CoreNode, slot: Node, group: Group | None, provider_id: str) -> JsonObject:

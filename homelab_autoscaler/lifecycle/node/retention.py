@@ -17,8 +17,8 @@ from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CSINode, PersistentVolume
 from homelab_api.v2alpha1 import NodeObjects, PowerState, SlotCondition
-from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
 from homelab_autoscaler.phase import is_being_scaled_down
+from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.claim.transitions import is_deleted_by_user
+from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.boot_record import Boot, stored_boot
 from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
@@ -50,6 +51,9 @@ def current_records(objects: SlotObjects, *, has_resumed: bool = False) -> Recor
         # The slot is new, or its record is lost. In doubt, the boot began without a claim.
         is_manual = claim is None or claim.status.power_requested_at is None
         boot = replace(boot, id=_boot_id(objects), since=now, manual=is_manual)
+        drained_at = drain_taint_time(objects.node) if objects.node else None
+        if drained_at and drained_at <= (objects.slot.metadata.creation_timestamp or now):
+            command = PowerOffCommand(Outcome.UNKNOWN, now)  # A deleted slot leaves its taint after a command.
     elif is_running and (has_resumed or boot.since is None or _is_new_boot(objects, boot, command)):
         boot, command = _new_boot(objects, boot, command)
     if command.may_take_effect:

@@ -28,22 +28,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
 
 
-_RECENT_FRACTION: Final = 0.3
-"""A renewal is recent for this fraction of `heartbeat_timeout`: 12 s by default. A kubelet renews every 10 s."""
 _PAUSE_FRACTION: Final = 0.375
 """Two renewals that are further apart than this fraction of `heartbeat_timeout`, 15 s by default, show a pause."""
 _NO_LEASE: Final = ""
 """The version of a Lease that does not exist."""
-
-
-@dataclass(frozen=True, slots=True)
-class _LeaseSample:
-    """The last read of a Ready Node's Lease. Times are monotonic seconds."""
-
-    version: str
-    read_at: float
-    renewed_at: float | None
-    """When a read last found a new version, or None if none has."""
 
 
 _PRUNE_THRESHOLD: Final = 1024
@@ -88,7 +76,6 @@ class HeartbeatTracker:
         self._clock = clock
         self._heartbeat_timeout = heartbeat_timeout
         self._history: dict[str, _LeaseHistory] = {}
-        self._recent_samples: dict[str, _LeaseSample] = {}
         self._renewals: dict[str, tuple[datetime, float]] = {}  # The renewal time, and when it was read.
         self._lock = threading.Lock()
 
@@ -164,35 +151,6 @@ class HeartbeatTracker:
                 if now - history.read_at <= _PRUNE_AFTER_SECONDS
             }
 
-    def renewed_recently(self, node: CoreNode | None) -> bool:
-        """Read a Ready Node's Lease and return whether a renewal was seen within `recent_seconds`.
-
-        This is for a machine that the operator did not power on, whose Ready condition may be left over from before a
-        power-off. A renewal is a difference between two calls, so the first call returns False. The samples are kept
-        apart from the history of `read`, which is reset on each update of a Ready Node.
-        """
-        lease = self._get_lease(node.name) if node is not None else None
-        if node is None or lease is None:
-            return False
-        version = f"{lease.uid}/{lease.metadata.resource_version}"
-        now = self._clock.monotonic()
-        with self._lock:
-            # Drop old samples. A change since then would not show that the renewal was recent.
-            self._recent_samples = {
-                name: sample
-                for name, sample in self._recent_samples.items()
-                if now - sample.read_at <= 2 * self.recent_seconds
-            }
-            previous = self._recent_samples.get(node.name)
-            if previous is None:
-                renewed_at = None
-            elif previous.version != version:
-                renewed_at = now
-            else:
-                renewed_at = previous.renewed_at
-            self._recent_samples[node.name] = _LeaseSample(version, now, renewed_at)
-        return renewed_at is not None and now - renewed_at <= self.recent_seconds
-
     def last_renewal(self, name: str) -> datetime | None:
         """Return when a Node's Lease was last renewed, by the machine's clock. None if the Lease cannot be read."""
         lease = self._get_lease(name)
@@ -230,12 +188,7 @@ class HeartbeatTracker:
     @property
     def poll_seconds(self) -> float:
         """An interval for reading a Lease that misses no renewal."""
-        return self.recent_seconds / 3
-
-    @property
-    def recent_seconds(self) -> float:
-        """The time within which a live kubelet renews its Lease."""
-        return _RECENT_FRACTION * self._heartbeat_timeout
+        return self._heartbeat_timeout / 10
 
     def forget(self, name: str) -> None:
         """Reset the history of a Node that is Ready or deleted, so that old reads do not count the next time."""

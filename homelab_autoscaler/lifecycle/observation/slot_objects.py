@@ -34,7 +34,6 @@ from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_test import find_active_test
 from homelab_autoscaler.slot.reclaim_request import (
-    is_created_before_return_grace_end,
     is_reclaimable,
     pending_reclaim_request,
     return_grace_end,
@@ -366,10 +365,6 @@ class SlotObjects:
         claim = self.owning_claim
         is_unclaimed = claim is None or claim.phase.terminal or is_deleted_automatically(claim)
         return until if is_unclaimed else None
-
-    def claimed_during_return_grace(self, claim: NodeClaim) -> bool:
-        """Return whether the claim was created before the return grace period ended."""
-        return is_created_before_return_grace_end(claim, self.slot)
 
 
 def is_deleted_automatically(claim: NodeClaim) -> bool:

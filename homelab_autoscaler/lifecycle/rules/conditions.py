@@ -3,7 +3,6 @@
 Events expire after an hour, so every wait is also a condition for as long as it lasts. The conditions are only
 informational. Times in their messages must stay the same between reconciles, or every reconcile would write the status.
 
-In reasons and messages, a "lock window" is `Settings.lock_timeout`, the time after which a slot lock expires.
 """
 
 from __future__ import annotations
@@ -86,7 +85,7 @@ def still_requested(message: str) -> Condition:
 
 
 def earlier_shutdown_possible(until: datetime) -> Condition:
-    """Return the condition for a claim that waits one lock window in case its machine is still shutting down."""
+    """Return the condition for a claim that waits in case its machine is still shutting down."""
     message = (
         "the machine was already on, but an earlier shutdown may still be in progress. The claim continues at "
         f"{format_time(until)}"

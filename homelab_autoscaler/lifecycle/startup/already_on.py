@@ -19,8 +19,6 @@ from typing import TYPE_CHECKING
 from homelab_api.v2alpha1 import NodeClaim, PowerState
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
-from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.startup import launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
@@ -28,7 +26,7 @@ from homelab_autoscaler.runtime import reread
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
@@ -48,40 +46,16 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at))
     # A Job, or a pod that has outlived its Job, could still send a power command. `stop_orphaned_pods` deletes such
     # pods and returns True while any remain.
-    if snapshot.unfinished_jobs() or deps.jobs.stop_orphaned_pods(snapshot.slot):
+    if (
+        snapshot.shutdown_progress.in_progress
+        or snapshot.unfinished_jobs()
+        or deps.jobs.stop_orphaned_pods(snapshot.slot)
+    ):
         return poll_at
-    until = shutdown_possible_until(deps.settings, snapshot, claim)
-    if until is not None:
-        return _sample_heartbeat_before(deps, snapshot, until)
+    if until := snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, deps.settings):
+        return max(until, deps.after_requeue_delay(snapshot.now))  # The slot controller then discards the command.
     _commit(deps, snapshot, claim)
     return deps.after_requeue_delay(snapshot.now)  # Only a fallback: the claim's watch event normally comes first.
-
-
-def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Return the time until which an earlier shutdown may still take effect, or None if the claim need not wait.
-
-    A command that the slot has recorded must be outlasted. If the operator has not followed the machine since its last
-    claim, a Job may also have left no trace. The claim then waits for `lock_timeout`, the time after which the operator
-    considers an unattended operation to be over.
-    """
-    until = snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, settings) or snapshot.now
-    if not _is_history_known(snapshot, claim):
-        times = (*map(job_ended_at, snapshot.jobs), claim.metadata.creation_timestamp or snapshot.now)
-        timeout = timedelta(seconds=settings.lock_timeout)
-        until = max([until, *(at + timeout for at in times if at)])
-    return until if snapshot.now < until else None
-
-
-def _is_history_known(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the progress record covers every Job since the machine was powered on."""
-    if snapshot.boot.is_owners or snapshot.claimed_during_return_grace(claim):
-        return True  # The operator has sent no power command since then.
-    drained_at = drain_taint_time(snapshot.node) if snapshot.node else None
-    created_at = snapshot.slot.metadata.creation_timestamp
-    if snapshot.shutdown_progress.in_progress or (drained_at and created_at and drained_at <= created_at):
-        return False  # A deleted slot leaves its taint if it may have sent a power-off.
-    has_replaced_claim = any(other.committed and other.uid != claim.uid for other in snapshot.claims)
-    return not claim.is_applied or has_replaced_claim or bool(snapshot.slot.spec.probe or snapshot.command.refused_at)
 
 
 def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
@@ -107,18 +81,3 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     deps.unlaunched.discard(snapshot.key)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)
-    if snapshot.command.refused_at and snapshot.node and snapshot.is_usable:
-        deps.node_writer.uncordon(snapshot.node_name)  # The readiness gate would first wait for the next heartbeat.
-
-
-def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: datetime) -> datetime:
-    """Read the kubelet's Lease shortly before the wait ends, so that the readiness gate can detect a renewal.
-
-    Returns:
-        The time by which to check again.
-    """
-    sample_at = until - timedelta(seconds=deps.heartbeats.recent_seconds)
-    if snapshot.now < sample_at:
-        return sample_at
-    deps.heartbeats.renewed_recently(snapshot.node)  # Stores the first of two samples. The result is not needed yet.
-    return until

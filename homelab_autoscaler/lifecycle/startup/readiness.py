@@ -32,7 +32,6 @@ from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
 from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.claim.names import claim_provider_id
-from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.memory import mark_pool_member, restore_patch
@@ -61,7 +60,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
-    from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -324,10 +322,8 @@ def _open_gate(
         or not replace(snapshot, node=node).is_usable
     ):
         return retry_at, ""
-    taint_end = startup_taint_end(node, snapshot.now)
-    if taint_end or not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot.now, node, fresh_claim):
-        # No watch event reports that the taint has expired, or that the Lease was renewed.
-        return taint_end or deps.after_requeue_delay(snapshot.now), ""
+    if taint_end := startup_taint_end(node, snapshot.now):
+        return taint_end, ""  # No watch event reports that the taint has expired.
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
     node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
     patch = ready_patch(node, snapshot.slot, group, fresh_claim)
@@ -338,22 +334,6 @@ def _open_gate(
         message = f"{reason}, so it does not get the pool's labels and taints. {deps.protection.hint(node.name)}"
         deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message)
     return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node, passed_gate=True), ""
-
-
-def _is_ready_condition_current(
-    heartbeats: HeartbeatTracker, settings: Settings, now: datetime, node: CoreNode, claim: NodeClaim
-) -> bool:
-    """Return whether Ready=True is current, and not left over from before a power-off or suspend.
-
-    A startup Job starts only while the Node is not Ready, so after such a Job the condition is
-    current. An adopted machine was never shut down by the operator. Any other machine that was already on must renew
-    its Lease between two reads, or stay Ready for longer than a dead Node would.
-    """
-    if claim.status.power_requested_at is not None or source_of(claim) in {ADOPTION, MANUAL_POWER_ON}:
-        return True
-    started_at = claim.status.started_at or now
-    unknown_by = started_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * settings.heartbeat_timeout)
-    return heartbeats.renewed_recently(node) or now >= unknown_by
 
 
 def _timeout(claim: NodeClaim, message: str) -> OperationEnd:

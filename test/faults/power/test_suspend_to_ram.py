@@ -10,7 +10,7 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
+from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.runtime import InvalidError
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]

@@ -13,7 +13,7 @@ from virtual.third_parties import add_foreign_lock
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call, ClaimCondition, Node, SlotCondition
+from homelab_api.v2alpha1 import ClaimCondition, Node, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 
 
@@ -296,21 +296,6 @@ class TestWaitingCondition:
         cluster.client.delete(Job, "m-shutdown-1", "lab")
         cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=300)
         assert cluster.commands() == ["on", "off"]
-
-    @pytest.mark.exhaustive
-    def test_claim_for_already_running_machine_reports_lock_window(self, cluster):
-        cluster.add_machine(boot_seconds=5)
-        claim = cluster.claim_and_wait_until_ready()
-        cluster.delete_claim(claim)
-        cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-        cluster.kill_operator()
-        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-        cluster.run(60)
-        claim = cluster.create_claim(call=Call.MANUAL)
-        cluster.start()
-        cluster.until("waiting", lambda: self.waiting_reason(cluster) == "EarlierShutdownPossible", within=60)
-        cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
-        assert self.waiting_reason(cluster) == ""
 
 
 @pytest.mark.slow

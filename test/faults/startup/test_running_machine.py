@@ -14,6 +14,7 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 STARTUP_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
 PAST_ALL_TIMEOUTS = 1500
@@ -246,3 +247,18 @@ def test_claim_deleted_just_after_slot_was_locked_leaves_no_lock_or_pending_shut
     assert hook.triggered
     assert read_lock(cluster.slot()) is None
     assert not Boot.read(cluster.slot()).claim_uid
+
+
+def test_new_slot_waits_for_the_power_off_that_a_deleted_slot_may_have_sent(cluster):
+    cluster.add_machine(boot_seconds=5, power_off="lie")
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.until("sent", lambda: PowerOffCommand.read(cluster.slot()).succeeded)
+    cluster.client.delete(Node, "m", "lab")
+    cluster.until("deleted", lambda: cluster.slot() is None)
+    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
+    claim = cluster.create_claim()
+    cluster.run(500)
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "EarlierShutdownPossible"
+    assert cluster.node().spec.unschedulable
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120, step=5)
+    assert not cluster.node().spec.unschedulable

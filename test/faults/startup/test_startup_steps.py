@@ -299,13 +299,6 @@ def claim_running_machine(cluster, **spec):
     return claim
 
 
-@pytest.mark.slow
-def test_running_machine_with_unreadable_lease_is_adopted_one_minute_later(cluster):
-    claim = claim_running_machine(cluster)
-    deny_requests(cluster, "GET", ".*/leases/node-m")
-    assert 90 <= wait_for_phase(cluster, claim, "ready").elapsed <= 97
-
-
 def leave_stale_node(cluster):
     """Stop the operator and return the stale Node object of a machine that lost power."""
     cluster.kill_operator()

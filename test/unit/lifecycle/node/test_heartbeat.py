@@ -129,25 +129,6 @@ def test_renewal_before_node_status_unknown_does_not_count_as_alive(make, heartb
     assert heartbeat.read(make.node("False")) is Heartbeat.ALIVE
 
 
-def test_recent_heartbeat_requires_renewal_between_two_close_reads(make, heartbeat, leases, clock):
-    node = make.node()
-    assert not heartbeat.renewed_recently(node), "a single read cannot show a renewal"
-    clock.step(12)
-    leases.version = "2"
-    heartbeat.forget(node.name)
-    assert heartbeat.renewed_recently(node)
-    clock.step(12)
-    assert heartbeat.renewed_recently(node)
-    clock.step(1)
-    assert not heartbeat.renewed_recently(node), "the machine may have gone to sleep since"
-    clock.step(30)
-    leases.version = "3"
-    assert not heartbeat.renewed_recently(node), "the time of the renewal is unknown"
-    leases.version = None
-    assert not heartbeat.renewed_recently(node)
-    assert not heartbeat.renewed_recently(None)
-
-
 def test_slow_response_does_not_count_toward_timeout(make, heartbeat, leases, clock):
     node = make.node("False")
     heartbeat.read(node)
@@ -214,23 +195,10 @@ def test_observations_of_unused_nodes_are_evicted(make, clock):
 def test_forbidden_lease_gives_no_result_and_other_errors_are_raised(make, heartbeat, leases):
     leases.error = ForbiddenError("forbidden", status=403)
     assert heartbeat.read(make.node("False")) is Heartbeat.UNKNOWN
-    assert heartbeat.renewed_recently(make.node()) is False
     leases.error = ApiError("unavailable", status=503)
-    for read in (heartbeat.read, heartbeat.renewed_recently):
+    for read in (heartbeat.read, lambda node: heartbeat.last_renewal(node.name)):
         with pytest.raises(ApiError, match="unavailable"):
             read(make.node("False"))
-
-
-@pytest.mark.parametrize(("seconds", "is_recent"), [(23, True), (24, True), (25, False)])
-def test_lease_renewal_is_recent_only_if_the_previous_read_is_recent(
-    make, heartbeat, leases, clock, seconds, is_recent
-):
-    heartbeat.renewed_recently(make.node())
-    clock.step(seconds)
-    leases.version = "2"
-    assert heartbeat.renewed_recently(make.node()) is is_recent
-    clock.step(5)
-    assert heartbeat.renewed_recently(make.node()) is is_recent
 
 
 @pytest.mark.parametrize(("version", "expected"), [("1", Heartbeat.STOPPED), ("2", Heartbeat.UNKNOWN)])
