@@ -22,7 +22,6 @@ STARTUP_FAILURES: Final = frozenset(
         Reason.READINESS_GATE_TIMEOUT,
         Reason.STUCK_TRANSITION,
         Reason.INVALID_SLOT,
-        Reason.SLOT_LOCKED,
     }
 )
 """The reasons with which a claim can fail only before it is ready."""

@@ -51,8 +51,9 @@ class ObservationReconciler:
         written = not snapshot.awaits_probe and self._deps.slot_status.write_observed(
             snapshot, self._conditions(snapshot)
         )
-        if written:
-            return Result()
+        if written:  # No watch event reports that the Lease of a Node that is not Ready is renewed or stops.
+            is_polled = snapshot.node and snapshot.owning_claim and snapshot.power is PowerState.OFF
+            return Result(requeue_after=self._deps.settings.monitor_poll if is_polled else None)
         # Another writer changed the slot first, which usually triggers another reconcile. Requeue anyway, because this
         # controller has no periodic resync.
         return Result(requeue_after=self._deps.settings.requeue_delay)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import GroupCondition, Reason, SlotCondition
+from homelab_api.v2alpha1 import GroupCondition, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.sources import MAINTENANCE
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
@@ -16,15 +16,13 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
-_BOOT_FAILURES: Final = STARTUP_FAILURES - {Reason.SLOT_LOCKED}
-
 
 def boot_failed_condition(snapshot: SlotSnapshot) -> Condition | None:
     """Return a condition if the slot's last claim was a maintenance wake that could not boot the machine, or None."""
     last, claim = snapshot.slot.status.last_claim, snapshot.owning_claim
     if snapshot.group is None or snapshot.group.spec.maintenance is None or (claim and claim.status.ready_at):
         return None
-    if last is None or last.call is not MAINTENANCE.call or last.reason not in _BOOT_FAILURES:
+    if last is None or last.call is not MAINTENANCE.call or last.reason not in STARTUP_FAILURES:
         return None
     message = (
         f"the machine did not come up for maintenance ({last.reason}, claim {last.name}), so it may also fail when it "

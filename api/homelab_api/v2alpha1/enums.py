@@ -203,7 +203,6 @@ class Reason(StrEnum):
     READINESS_GATE_TIMEOUT = "ReadinessGateTimeout"
     STUCK_TRANSITION = "StuckTransition"
     INVALID_SLOT = "InvalidSlot"
-    SLOT_LOCKED = "SlotLocked"
     MACHINE_GONE = "MachineGone"
     SUPERSEDED = "Superseded"
     SLOT_DELETED = "SlotDeleted"
@@ -241,10 +240,8 @@ class ClaimCondition(ConditionType):
     READY = "Ready", Polarity.NEUTRAL
     MACHINE_COMMITTED = "MachineCommitted", Polarity.NEUTRAL
     MACHINE_OBSERVED_OFF = "MachineObservedOff", Polarity.NEUTRAL, "NoHeartbeat"
-    NO_DEADLINE = "NoDeadline", Polarity.NOTICE_IF_TRUE
     IDLE = "Idle", Polarity.NEUTRAL
     """Whether wake on demand could release the machine. If False, the message names what keeps the machine on."""
-    KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
     POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
     NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
     PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
@@ -280,7 +277,6 @@ class SlotCondition(ConditionType):
     POWER_MISMATCH = "PowerMismatch", Polarity.PROBLEM_IF_TRUE
     NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
     PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
-    KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
     DRAIN_BLOCKED = "DrainBlocked", Polarity.NOTICE_IF_TRUE, "PodsNotEvicted", "CordonDenied", "DrainTimedOut"
     LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
     STARTUP_PAUSED = "StartupPaused", Polarity.NOTICE_IF_TRUE

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import structlog
 
 from homelab_api import names
-from homelab_api.conditions import new_condition
-from homelab_api.meta import Condition, format_duration, format_time
+from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason, SlotCondition
 from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.attempts import next_attempt
@@ -30,35 +28,12 @@ from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.lock import SlotLocks
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
-    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
-
-_NO_DEADLINE: Final = new_condition(
-    ClaimCondition.NO_DEADLINE,
-    True,
-    "NoDeadline",
-    "spec.deadlineAt is not set. If the boot never starts, this claim blocks its slot until you delete the claim",
-)
-_DEADLINE_SUSPENDED: Final = new_condition(
-    ClaimCondition.NO_DEADLINE,
-    True,
-    "MachineAlreadyRunning",
-    "The machine was already running, so the claim has no deadline while it stays on.",
-)
-_DEADLINE_PAUSED: Final = new_condition(
-    ClaimCondition.NO_DEADLINE,
-    True,
-    "TimersPaused",
-    "The claim's deadline is paused by a freeze, a power cut or a wait for a host. It continues afterwards.",
-)
-_DEADLINE_SET: Final = new_condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
-_DEADLINE_NOT_NEEDED: Final = new_condition(
-    ClaimCondition.NO_DEADLINE, False, "BootFinished", "the machine is ready, so no deadline is needed"
-)
 
 
 class Failure(NamedTuple):
@@ -90,43 +65,15 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     """Check the heartbeat of a ready claim, or the deadline of any other. Return when to requeue, or None."""
     deps.overdue_startups.observe(snapshot)
     if claim.phase is ClaimPhase.READY:
-        if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
-            claim = deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
-        claim = deps.claim_status.clear_deadline(claim)
-        return check_heartbeat(deps, snapshot, claim)
+        return check_heartbeat(deps, snapshot, deps.claim_status.clear_deadline(claim))
     if is_past_deadline(claim, snapshot.now) and deps.overdue_startups.is_postponed(snapshot):
-        deps.claim_status.set_conditions(claim, _deadline_waived(snapshot))
         return deps.after_retry_interval(snapshot.now)
     failure = _find_exceeded_startup_limit(deps, snapshot, claim)
     if failure is not None:
         deps.claim_status.fail(claim, failure.reason, failure.message)
         return None
-    _update_no_deadline_condition(deps, snapshot, claim)
     pause = PausedTimers.read_active(claim, snapshot.now)
     return pause.until if pause is not None else claim.spec.deadline_at
-
-
-def _deadline_waived(snapshot: SlotSnapshot) -> Condition:
-    """Return the condition of a claim whose startup continues after its deadline."""
-    problem = snapshot.observation.gate_blocker if snapshot.node else None
-    fix = f"fix the node ({problem})" if problem else "check the slot's conditions and the operator's log"
-    message = (
-        "The deadline has passed, but the machine has booted and may be in use, so the operator keeps trying to "
-        f"finish the startup. If this lasts, {fix}, or delete the claim to power the machine off."
-    )
-    return new_condition(ClaimCondition.NO_DEADLINE, True, "MachineAlreadyRunning", message)
-
-
-def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
-    """Report whether the claim lacks a deadline, in which case a startup that never begins never times out."""
-    pause = PausedTimers.read_active(claim, snapshot.now)
-    if claim.spec.deadline_at is not None:
-        if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
-            deps.claim_status.set_conditions(claim, _DEADLINE_SET)
-    elif pause is None or pause.remaining_startup_time is None:
-        deps.claim_status.set_conditions(claim, _NO_DEADLINE)
-    else:
-        deps.claim_status.set_conditions(claim, _DEADLINE_SUSPENDED if pause.node_wait else _DEADLINE_PAUSED)
 
 
 def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
@@ -211,19 +158,19 @@ def _find_exceeded_startup_limit(
     boot_deadline = earlier_boot_deadline(snapshot, deps.settings) if snapshot.power is PowerState.OFF else None
     is_overdue = is_past_deadline(claim, snapshot.now) or (boot_deadline is not None and snapshot.now >= boot_deadline)
     if is_overdue and PausedTimers.read_active(claim, snapshot.now) is None:
-        return _describe_missed_deadline(deps, snapshot, claim)
+        return _describe_missed_deadline(snapshot, claim)
     return None
 
 
-def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure:
+def _describe_missed_deadline(snapshot: SlotSnapshot, claim: NodeClaim) -> Failure:
     """Return the failure for a missed deadline, with every known cause in its message."""
     requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
     message = f"the machine was not ready {format_duration(snapshot.now - requested_at)} after it was requested"
-    lock_message = _describe_delaying_lock(deps.locks, deps.settings, snapshot, claim)
-    if lock_message:
-        return Failure(Reason.SLOT_LOCKED, f"{message}: {lock_message}")
     for entry in snapshot.slot.status.conditions:
-        if entry.type == SlotCondition.REQUEST_DENIED or entry.reason == events.JOB_CANNOT_START:
+        if (
+            entry.type in {SlotCondition.REQUEST_DENIED, SlotCondition.LOCKED}
+            or entry.reason == events.JOB_CANNOT_START
+        ):
             message += f": {entry.message}"
     if is_condition_true(claim, ClaimCondition.JOB_LOST):
         message += f"; Job {claim.status.job_name} was killed or was deleted before the operator saw its result"
@@ -231,28 +178,6 @@ def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapsh
     if deletion_message:
         message += f": {deletion_message}"
     return Failure(Reason.DEADLINE_EXCEEDED, message)
-
-
-def _describe_delaying_lock(locks: SlotLocks, settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
-    """Describe the lock that made the startup miss its deadline, or return "" if no lock is to blame.
-
-    A lock that was released early enough to leave time for a full startup is not to blame.
-    """
-    blocking_lock = locks.conflict(snapshot.slot)
-    if claim.phase is ClaimPhase.PENDING and not claim.committed and blocking_lock is not None:
-        return str(blocking_lock)
-    locked_condition = claim.condition(ClaimCondition.LOCKED)
-    if locked_condition is None:
-        return ""
-    if locked_condition.status == "True":
-        return locked_condition.message
-    if locked_condition.last_transition_time is None or claim.spec.deadline_at is None:
-        return ""
-    # The condition is False, so its last transition is when the wait for the lock ended.
-    time_left = claim.spec.deadline_at - locked_condition.last_transition_time
-    # `boot_budget` is the sum of all startup timeouts plus the safety margin `deadline_slack`.
-    full_startup_time = timedelta(seconds=settings.boot_budget - settings.deadline_slack)
-    return locked_condition.message if time_left < full_startup_time else ""
 
 
 def _is_finalizer_missing(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:

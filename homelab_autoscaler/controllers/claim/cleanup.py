@@ -30,7 +30,6 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.stored_requests import is_recorded
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.rules import missing_kubelet, standalone
 from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
@@ -75,7 +74,6 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         _report_power_unknown(deps, snapshot, warning)
         _complete(deps, claim, end_reason(claim), warning, power_unknown=True)
         return None
-    update_kubelet_alive_condition(deps, snapshot, claim)
     return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
 
 

@@ -6,12 +6,7 @@ The snapshot has the current observations:
 - `snapshot.heartbeat_lost` also considers the kubelet's Lease. It is False if the Node is Ready or the Lease is being
   renewed, True if the heartbeat has stopped or the Node is missing, and None while that is unknown.
 
-Two conditions of the claim store them:
-
-- MachineObservedOff stores the last known value of `snapshot.heartbeat_lost`. `heartbeat_lost_at(claim)` returns the
-  time at which it became True, or None if it is not True.
-- KubeletAlive reports that the Node is not Ready although its kubelet is running. It does not affect the timer that
-  fails the claim.
+The claim's MachineObservedOff condition stores the last known value of `snapshot.heartbeat_lost`.
 """
 
 from __future__ import annotations
@@ -23,7 +18,6 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimCondition, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
-from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.rules.mass_failure import (
     detect_mass_failure,
@@ -46,7 +40,6 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     reports NotReady is still running and never counts as gone. While it is unknown whether the kubelet is running,
     the timer neither starts nor resets, and the claim does not fail.
     """
-    claim = update_kubelet_alive_condition(deps, snapshot, claim)
     is_node_ready = snapshot.power is PowerState.ON
     if is_node_ready and heartbeat_lost_at(claim) is None:
         return None  # The machine is healthy, and there is no stored loss to clear.
@@ -92,24 +85,6 @@ def _update_observed_off_condition(deps: ControllerDependencies, snapshot: SlotS
             claim, new_condition(condition_type, False, "HeartbeatResumed", wording.describe_power(snapshot))
         )
     return claim
-
-
-def update_kubelet_alive_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """Update KubeletAlive, which reports a running kubelet on a node that is not Ready."""
-    alive = snapshot.decision_input().not_ready_but_alive
-    existing = claim.condition(ClaimCondition.KUBELET_ALIVE)
-    if not alive and not is_condition_true(claim, ClaimCondition.KUBELET_ALIVE):
-        return claim  # False is only written to replace True.
-    message = wording.stable_message(wording.describe_power(snapshot), existing.message if existing else "")
-    return deps.claim_status.set_conditions(
-        claim,
-        new_condition(
-            ClaimCondition.KUBELET_ALIVE,
-            alive,
-            wording.POWER_REASONS[wording.power_from_snapshot(snapshot)],
-            message,
-        ),
-    )
 
 
 def _mass_failure_delay_end(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:

@@ -179,7 +179,6 @@ def common_conditions(snapshot: SlotSnapshot, settings: Settings, policy: PodPol
         autoscaler_condition(snapshot),
         exhausted_condition(snapshot, settings),
         orphaned_shutdown_condition(snapshot),
-        kubelet_alive_condition(snapshot),
         token_not_mounted_condition(snapshot.slot, policy),
         power_resolved_condition(snapshot),
     ]
@@ -248,25 +247,6 @@ def renamed_node_condition(snapshot: SlotSnapshot, slots_for_node: Callable[[str
         f'"{name}", so it may stay on. Set the field to "{name}", or restore the machine\'s original node name'
     )
     return new_condition(SlotCondition.NEEDS_HUMAN, True, "NodeRenamed", message)
-
-
-def kubelet_alive_condition(snapshot: SlotSnapshot) -> Condition | None:
-    """Return a condition if the node is not Ready but its kubelet is running, or None.
-
-    This is normal during a startup and is not reported then.
-    """
-    claim = snapshot.owning_claim
-    if claim is not None and claim.is_starting_up and claim.wants_machine:
-        return None
-    if not snapshot.decision_input().not_ready_but_alive:
-        return None
-    message = wording.describe_power(snapshot)
-    return _with_stable_message(
-        snapshot,
-        new_condition(
-            SlotCondition.KUBELET_ALIVE, True, wording.POWER_REASONS[wording.power_from_snapshot(snapshot)], message
-        ),
-    )
 
 
 def _with_stable_message(snapshot: SlotSnapshot, change: Condition) -> Condition:

@@ -10,7 +10,7 @@ import structlog
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
 from homelab_autoscaler import phase
-from homelab_autoscaler.claim.deadlines import stuck_timeout
+from homelab_autoscaler.claim.deadlines import is_past_deadline, stuck_timeout
 from homelab_autoscaler.controllers.slot.owner import leave_to_owner
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import publish_if_changed
@@ -165,6 +165,8 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
         result |= StepResult(conditions=(conditions.node_unusable(snapshot.node, problem),))
     if (pause_end := cordon_pause_end(snapshot)) is not None:
         result |= StepResult(pause_end, (conditions.startup_paused(snapshot.node_name),))
+    if snapshot.live_claim and is_past_deadline(snapshot.live_claim, snapshot.now) and snapshot.is_running:
+        result = StepResult(conditions=(conditions.startup_overdue(snapshot),)) | result
     result |= _fail_stuck_startup(deps, snapshot)
     return result | _report_blocked_jobs(deps, snapshot)
 

@@ -39,7 +39,6 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.POWERS_ON_BY_ITSELF,
     SlotCondition.NEEDS_HUMAN,
     SlotCondition.PROTECTED,
-    SlotCondition.KUBELET_ALIVE,
     SlotCondition.DRAIN_BLOCKED,
     SlotCondition.ANNOTATION_UNREADABLE,
     SlotCondition.LOCKED,

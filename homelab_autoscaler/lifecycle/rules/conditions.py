@@ -130,6 +130,16 @@ def startup_paused(node_name: str) -> Condition:
     return new_condition(SlotCondition.STARTUP_PAUSED, True, "NodeCordoned", message)
 
 
+def startup_overdue(snapshot: SlotSnapshot) -> Condition:
+    """Return the condition for a running machine whose startup continues after the claim's deadline."""
+    problem = snapshot.observation.gate_blocker or "see the slot's other conditions"
+    message = (
+        f"the deadline has passed ({problem}). The operator keeps trying while pods may be running. To power the "
+        f"machine off, run `homelab-autoscaler keep-off {snapshot.slot.name}`"
+    )
+    return new_condition(SlotCondition.WAITING, True, "NodeUnusable", message)
+
+
 def earlier_startup_running() -> Condition:
     """Return the condition for a claim that waits for the boot of a claim that it superseded."""
     message = "waiting for the boot that an earlier claim began, so that no second power-on is needed"

@@ -39,7 +39,6 @@ if TYPE_CHECKING:
 BOOT_FAILURE_REASONS: Final = STARTUP_FAILURE_REASONS | {
     Reason.ATTEMPT_LIMIT_EXCEEDED,
     Reason.INVALID_SLOT,
-    Reason.SLOT_LOCKED,
 }
 """Reasons that mean the machine failed to boot. They are reported as errors of the instance."""
 _RETRY_PAUSE_SHARE: Final = 1 / 6

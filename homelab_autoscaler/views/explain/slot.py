@@ -358,6 +358,4 @@ def _abnormal_conditions(snapshot: SlotSnapshot) -> list[Condition]:
         *ClaimCondition.abnormal(snapshot.owning_claim.status.conditions if snapshot.owning_claim else ()),
         *ReclaimCondition.abnormal(snapshot.reclaim.status.conditions if snapshot.reclaim else ()),
     ]
-    return [
-        entry for entry in conditions if entry.reason != FreezeCause.FROZEN and entry.type != ClaimCondition.NO_DEADLINE
-    ] + pool_conditions(snapshot.group)
+    return [entry for entry in conditions if entry.reason != FreezeCause.FROZEN] + pool_conditions(snapshot.group)

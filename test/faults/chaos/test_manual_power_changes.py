@@ -119,7 +119,7 @@ def test_not_ready_node_that_renews_its_lease_counts_as_on(cluster):
     cluster.until("not ready", lambda: cluster.node() is not None and not is_node_ready(cluster))
     cluster.delete_claim(claim)
     cluster.until("power-off sent", lambda: len(job_commands(cluster)) > before)
-    cluster.until("KubeletAlive is reported", lambda: cluster.condition(cluster.slot(), "KubeletAlive"))
+    cluster.until("alive", lambda: cluster.condition(cluster.slot(), "Observed").reason == "OnNotReady")
     cluster.run(600)
     assert cluster.node() is not None, "the node of a machine that is on is never deleted"
     assert cluster.phase(claim) == "ready"

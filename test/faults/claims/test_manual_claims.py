@@ -24,7 +24,6 @@ def test_manual_claim_gets_no_default_request_time_or_deadline(cluster):
     cluster.run(3600)
     assert not {"requestedAt", "deadlineAt", "maxNodeProvisionTime"} & set(spec_of(cluster, claim))
     assert cluster.phase(claim) == "pending", "a claim without a deadline waits forever"
-    assert cluster.condition(cluster.refetch(claim), "NoDeadline").reason == "NoDeadline"
     assert cluster.refetch(claim).status.attempt == 1
 
 

@@ -90,7 +90,7 @@ def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(c
     def set_ready(claim, *, status, reason):
         return writer.set_conditions(claim, new_condition(ClaimCondition.READY, status, reason))
 
-    claim = writer.set_conditions(claim, new_condition(ClaimCondition.NO_DEADLINE, True, "NoDeadline"))
+    claim = writer.set_conditions(claim, new_condition(ClaimCondition.JOB_LOST, True, "JobDeleted"))
     claim = set_ready(claim, status=False, reason="A")
     since = claim.condition(ClaimCondition.READY).last_transition_time
     cluster.run(10)
@@ -99,7 +99,7 @@ def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(c
     assert claim.condition(ClaimCondition.READY).reason == "B"
     claim = set_ready(claim, status=True, reason="C")
     assert claim.condition(ClaimCondition.READY).last_transition_time == since + timedelta(seconds=10)
-    assert claim.condition(ClaimCondition.NO_DEADLINE).status == "True"
+    assert claim.condition(ClaimCondition.JOB_LOST).status == "True"
 
 
 @pytest.mark.exhaustive

@@ -54,9 +54,7 @@ def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(clust
     claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
     cluster.run(0.1)
-    for obj in (cluster.slot(), cluster.refetch(claim)):
-        assert NOT_READY_MESSAGE in find_condition(obj, "KubeletAlive").message
-        assert find_condition(obj, "KubeletAlive").reason == "OnNotReady"
+    assert find_condition(cluster.slot(), "Observed").reason == "OnNotReady"
     assert NOT_READY_MESSAGE in find_condition(cluster.slot(), "Usable").message
     for _ in range(32):
         cluster.run(60)
@@ -68,8 +66,6 @@ def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(clust
     assert cluster.commands() == ["on"]
     set_kubelet_ready(cluster, ready=True)
     cluster.run(1)
-    assert cluster.condition(cluster.slot(), "KubeletAlive") is None
-    assert cluster.condition(cluster.refetch(claim), "KubeletAlive") is None
     assert cluster.slot().status.phase == "ready"
 
 
@@ -173,10 +169,10 @@ def test_renewed_lease_counts_as_alive_without_node_status_updates(cluster):
     cluster.client.patch(
         CoreNode, node.name, None, MergePatch({"status": {"conditions": [unknown]}}), subresource="status"
     )
-    cluster.until("KubeletAlive is set", lambda: cluster.condition(cluster.slot(), "KubeletAlive"), within=90)
+    cluster.until("alive", lambda: find_condition(cluster.slot(), "Observed").reason == "OnNotReady", within=90)
     cluster.run(1200)
     assert cluster.phase(claim) == "ready"
-    assert "does not update the node status" in find_condition(cluster.refetch(claim), "KubeletAlive").message
+    assert "does not update the node status" in find_condition(cluster.slot(), "Observed").message
     cluster.create_pod("app")
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
@@ -199,7 +195,7 @@ def test_node_without_ready_condition_is_unknown_until_lease_is_renewed(cluster)
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"status": {"conditions": None}}), subresource="status")
     cluster.run(0.1)
     assert find_condition(cluster.slot(), "Observed").reason == "Unknown"
-    cluster.until("KubeletAlive is set", lambda: cluster.condition(cluster.slot(), "KubeletAlive"), within=90)
+    cluster.until("alive", lambda: find_condition(cluster.slot(), "Observed").reason == "OnNotReady", within=90)
     cluster.run(900)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == ["on"]
@@ -221,7 +217,7 @@ def test_pool_wide_cni_failure_is_not_mass_failure_and_keeps_claims(cluster):
 
 def test_kubelet_message_with_changing_duration_is_not_rewritten(cluster):
     cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
+    cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False, message="PLEG is not healthy: pleg was last seen active 3m1s ago")
     cluster.run(20)
     before = len(cluster.writes())
@@ -232,7 +228,7 @@ def test_kubelet_message_with_changing_duration_is_not_rewritten(cluster):
         cluster.run(20)
     operator_writes = [str(w) for w in cluster.writes()[before:] if w.group == "infra.homecluster.dev"]
     assert operator_writes == []
-    assert "3m1s" in find_condition(cluster.refetch(claim), "KubeletAlive").message
+    assert "3m1s" in find_condition(cluster.slot(), "Observed").message
 
 
 def test_deleted_lease_is_not_missing_heartbeat_if_kubelet_recreates_it(cluster):

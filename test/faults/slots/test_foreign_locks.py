@@ -161,29 +161,16 @@ class TestClaimBlockedByLock:
         for _ in range(4):
             claim = cluster.create_claim()
             cluster.until("failed", lambda claim=claim: cluster.phase(claim) == "failed", within=1000, step=10)
-            assert cluster.reason(claim) == "SlotLocked"
+            assert cluster.reason(claim) == "DeadlineExceeded"
             assert "firmware-flow/0" in cluster.refetch(claim).status.message
             assert cluster.refetch(claim).status.attempt == 1
             cluster.run(1)
             last = cluster.slot().status.last_claim
-            assert last.reason == "SlotLocked"
+            assert last.reason == "DeadlineExceeded"
             assert last.attempt == 0
             assert last.last_failure_at is None
         assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED) is None
         assert cluster.commands() == []
-
-    @pytest.mark.slow
-    def test_claim_fails_as_slot_locked_if_lock_leaves_too_little_time(self, cluster):
-        cluster.add_machine(boot_seconds=400)
-        cluster.run(1)
-        add_foreign_lock(cluster, "scale-down", 600, "firmware-flow/0")
-        claim = cluster.create_claim()
-        cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
-        assert cluster.reason(claim) == "SlotLocked"
-        assert "firmware-flow/0" in cluster.refetch(claim).status.message
-        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1800)
-        assert cluster.commands() == ["on", "off"]
-        assert cluster.slot().status.last_claim.last_failure_at is None
 
     @pytest.mark.exhaustive
     def test_boot_failure_after_brief_lock_counts_as_failed_boot(self, cluster):

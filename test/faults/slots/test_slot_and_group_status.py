@@ -45,7 +45,6 @@ FORGED_STATUS = {
             ("PowerFlapping", "True"),
             ("Exhausted", "True"),
             ("InvalidSlot", "True"),
-            ("KubeletAlive", "True"),
         )
     ],
 }

@@ -49,7 +49,7 @@ def test_failing_node_patch_fails_the_claim_only_when_node_is_empty(cluster):
     cluster.intercept_requests(RequestDenier([(NODE_PATCH, SERVER_ERROR)]).respond)
     cluster.run(PAST_ALL_TIMEOUTS)
     assert cluster.phase(claim) == "booting"
-    assert "keeps trying" in cluster.refetch(claim).condition("NoDeadline").message
+    assert "keeps trying" in cluster.refetch(claim).condition("Waiting").message
     cluster.client.delete(Pod, "work", NAMESPACE)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=120)
     cluster.intercept_requests(lambda *_: None)
@@ -92,7 +92,7 @@ def test_taint_and_heartbeat_loss_after_the_deadline_evict_no_pod(cluster, pod, 
     run_without_operator(cluster)
     cluster.set_taints(STARTING)
     cluster.run(seconds)
-    assert STARTING["key"] in cluster.refetch(claim).condition("NoDeadline").message
+    assert STARTING["key"] in cluster.refetch(claim).condition("Waiting").message
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(90)
     cluster.set_behaviour("m", kubelet_hung=False)

@@ -78,7 +78,7 @@ def uncordon_and_expect_ready(cluster, claim):
     assert_left_running(cluster, claim, "ready")
     current = cluster.refetch(claim)
     assert current.status.reason == "MachineAdopted"
-    assert [cluster.condition(current, kind) for kind in ("Waiting", "NoDeadline")] == [None, None]
+    assert cluster.condition(current, "Waiting") is None
     assert cluster.condition(cluster.slot(), "Waiting") is None
 
 

@@ -101,7 +101,7 @@ def test_every_event_has_an_anchor(sources):
 @pytest.mark.slow
 def test_every_condition_reason_has_an_anchor_and_is_listed_with_its_condition(sources):
     pairs = {pair for _, nodes in sources for pair in condition_reasons(nodes)}
-    pairs |= {(kind, reason) for kind in ("Observed", "KubeletAlive") for reason in POWER_REASONS.values()}
+    pairs |= {("Observed", reason) for reason in POWER_REASONS.values()}
     assert without_anchor(reason for _, reason in pairs) == set(), HOW_TO_ADD
     assert {
         (kind, reason) for kind, reason in pairs if reason != kind and f"`{reason}`" not in section_of(kind)

@@ -19,7 +19,6 @@ TRANSITIONS = [
     ("pending booting ready", "completed", "NodeDeleted CancelledByDecreaseTargetSize DeletedByHand"),
     ("pending booting ready", "completed", "ScheduleEnded KillSwitch KeptOff Abandoned"),
     # Additions to the specification, described in docs/reference/reasons.md.
-    ("pending booting", "failed", "SlotLocked"),
     ("pending booting ready", "completed", "UpsShed Expired Idle Unclaimed"),
 ]
 
