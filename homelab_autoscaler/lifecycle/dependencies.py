@@ -34,7 +34,6 @@ from homelab_autoscaler.lifecycle.observation.snapshot_readers import (
 )
 from homelab_autoscaler.lifecycle.power_status.condition import PowerConditionTracker
 from homelab_autoscaler.lifecycle.rules.overdue import OverdueStartups
-from homelab_autoscaler.lifecycle.rules.unlaunched import UnlaunchedStartups
 from homelab_autoscaler.lifecycle.status.metering import Metering
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.slot.node_protection import NodeProtection
@@ -85,7 +84,6 @@ class Dependencies:
         last_errors: The API error of the last reconcile, if any, by controller and reconcile request.
         denied_jobs: The last Job of each slot that was rolled back because of a denial.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `drainer`.
-        unlaunched: The startups that have recorded a pending shutdown but have not created their Job.
         node_deleter: Decides whether the Node of a machine that is off is kept, and otherwise deletes it.
     """
 
@@ -120,7 +118,6 @@ class Dependencies:
         self.probed_slots: ProbedSlots = {}
         self.pods = JobPodInspector(client, settings)
         self.power_status = PowerConditionTracker(client, self.pods)
-        self.unlaunched = UnlaunchedStartups()
         self.overdue_startups = OverdueStartups(client, settings)
         # Startups on circuits begin one at a time. Otherwise two could each keep waiting for the other's Job.
         self.circuit_lock = threading.Lock()

@@ -86,7 +86,7 @@ TRANSITIONS: Final = (
             stop_orphaned_pods,
             startup.reload_claim,
             startup.wait_for_node_deletion,
-            startup.check_job_name,
+            startup.check_job_is_allowed,
             startup.lock_slot_and_record_pending_shutdown,
             startup.add_claim_finalizer,
             startup.delete_stale_node,

@@ -65,7 +65,7 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     if not has_running_job and (was_off or standalone.is_left_on(snapshot)):
         _complete(deps, claim, end_reason(claim), "" if was_off else standalone.why_left_on(snapshot))
         return None
-    if not has_running_job and _is_kubelet_missing(deps, snapshot, claim):
+    if not has_running_job and missing_kubelet.should_drop_shutdown(snapshot, deps.settings):
         _report_missing_kubelet(deps, snapshot)
         _complete(deps, claim, end_reason(claim), missing_kubelet.describe(snapshot)[1], power_unknown=True)
         return None
@@ -190,7 +190,9 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
     is_gone = claim.status.reason is Reason.MACHINE_GONE and not claim.status.shutdown_job_name
-    if (is_gone or snapshot.claim_needs_shutdown(claim)) and _is_kubelet_missing(deps, snapshot, claim):
+    if (is_gone or snapshot.claim_needs_shutdown(claim)) and missing_kubelet.should_drop_shutdown(
+        snapshot, deps.settings
+    ):
         _report_missing_kubelet(deps, snapshot)
     elif not confirmed_off and not left_to_owner:
         if not _should_give_up_shutdown(deps.settings, snapshot, claim):
@@ -211,12 +213,6 @@ def _pass_pending_shutdown(
     if not owning_claim.committed or relies_on_boot:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
-
-
-def _is_kubelet_missing(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the shutdown is dropped for lack of a kubelet. None is expected if no Job was created."""
-    was_never_started = deps.unlaunched.awaits_cancellation(snapshot, claim.uid)
-    return not was_never_started and missing_kubelet.should_drop_shutdown(snapshot, deps.settings)
 
 
 def _report_missing_kubelet(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:

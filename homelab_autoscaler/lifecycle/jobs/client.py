@@ -87,23 +87,6 @@ class JobClient:
         with suppress(AlreadyExistsError):
             self._client.create_json(Job, body, body["metadata"]["namespace"])
 
-    def check_name(self, name: str, namespace: str, requester_uid: str) -> bool:
-        """Check that no other Job has this name, before anything is written for the operation.
-
-        Like `ensure`, this deletes a finished Job of another requester.
-
-        Returns:
-            Whether this requester's Job already exists.
-
-        Raises:
-            JobNameConflictError: See `ensure`.
-        """
-        existing = get_or_none(self._client, Job, name, namespace)
-        if existing is None:
-            return False
-        self._reuse_or_raise(existing, requester_uid)
-        return True
-
     def _reuse_or_raise(self, existing: Job, requester_uid: str) -> Job:
         """Return the existing Job if this requester can use it. Otherwise raise, and first delete it if finished."""
         if is_requested_by(existing, requester_uid) and not existing.deleting:
@@ -124,7 +107,7 @@ class JobClient:
         try:
             self._client.create_json(Job, body, namespace, dry_run=True)
         except AlreadyExistsError:
-            self.check_name(name, namespace, requester_uid)
+            self._reuse_or_raise(self._client.get(Job, name, namespace), requester_uid)
         except BadRequestError as error:
             if not error.dry_run_unsupported:
                 raise

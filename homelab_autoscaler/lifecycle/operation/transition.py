@@ -85,7 +85,6 @@ class TransitionContext:
         slot: The latest version of the slot.
         claim: The latest version of the owning claim, or None.
         job: The operation's Job. It is set from the start if an interrupted transition left the Job suspended.
-        job_may_exist: True until a check shows that the Job was never created.
     """
 
     def __init__(
@@ -96,7 +95,6 @@ class TransitionContext:
         self.slot = snapshot.slot
         self.claim = (end and end.claim) or snapshot.owning_claim
         self.job = job
-        self.job_may_exist = True
         self._end = end
 
     @cached_property

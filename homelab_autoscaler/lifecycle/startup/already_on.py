@@ -70,14 +70,11 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
         return
     ctx = TransitionContext(deps, snapshot)
     ctx.claim = fresh_claim
-    # If the claim ends before it has its finalizer, `cancel.py` then removes the lock and the pending shutdown.
-    ctx.job_may_exist = False
     try:
         launch.lock_slot_and_record_pending_shutdown(ctx)
     except LockHeldError as error:
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
         raise
     launch.add_claim_finalizer(ctx)
-    deps.unlaunched.discard(snapshot.key)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)

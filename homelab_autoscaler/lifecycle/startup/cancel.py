@@ -1,8 +1,8 @@
 """Cancels startups that are no longer needed, before any other operation runs on the slot.
 
 Each startup records a pending shutdown on the slot, so that a cancelled startup is followed by a power-off. That
-record is cancelled too if it is certain that no power command was sent: no container of the Job ever ran, or the Job
-was never created. This evidence is kept in memory. After a restart, the command is assumed to have been sent.
+record is cancelled too if it is certain that no power command was sent: no container of the Job ever ran.
+This evidence is kept in memory. After a restart, the command is assumed to have been sent.
 
 If a new claim has superseded the one that created the Job, the Job keeps running while the new claim waits for that
 boot (see `earlier_boot`). See docs/design/crash-safety.md.
@@ -16,7 +16,6 @@ import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.rules.earlier_boot import awaits_earlier_boot
-from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
@@ -27,11 +26,7 @@ log = structlog.get_logger(__name__)
 
 
 def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Delete the startup Jobs of claims that were deleted or have ended. Return True if the slot must wait.
-
-    Raises:
-        ConflictError: The slot changed since it was read.
-    """
+    """Delete the startup Jobs of claims that were deleted or have ended. Return True if the slot must wait."""
     claim = snapshot.owning_claim
     # The claim whose startup is still needed, or "" if there is none. A released claim no longer counts.
     current_claim_uid = claim.uid if claim is not None and claim.wants_machine else ""
@@ -44,24 +39,4 @@ def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     for job in obsolete_jobs:
         log.info("deleting startup Job of cancelled startup", slot=snapshot.slot.name, job=job.name)
         deps.job_stopper.stop(snapshot, job)
-    return bool(obsolete_jobs) or _cancel_shutdown_if_job_never_created(deps, snapshot, current_claim_uid)
-
-
-def _cancel_shutdown_if_job_never_created(deps: Dependencies, snapshot: SlotSnapshot, current_claim_uid: str) -> bool:
-    """Cancel the pending shutdown of an obsolete startup whose Job was never created.
-
-    Returns:
-        True if the slot must wait, because it was just patched.
-    """
-    claim_uid = deps.unlaunched.claim_uid(snapshot.key)
-    if not claim_uid or claim_uid == current_claim_uid:
-        return False
-    if any(is_requested_by(job, claim_uid) for job in snapshot.jobs):
-        return False
-    annotations = cancel_startup(snapshot.slot, claim_uid)
-    if not annotations:
-        return False  # This claim has no pending shutdown that can be cancelled.
-    log.info("startup Job was never created, no shutdown needed", slot=snapshot.slot.name, claim=claim_uid)
-    deps.locks.release_and_annotate(snapshot.slot, annotations)
-    deps.unlaunched.discard(snapshot.key)
-    return True
+    return bool(obsolete_jobs)

@@ -3,8 +3,6 @@
 `fsm` lists them in order. The process can crash after any write. Job names are deterministic, so running the callbacks
 again finds the earlier writes and does the rest. See docs/design/crash-safety.md.
 
-`deps.unlaunched` tracks the slots that have a pending shutdown but certainly no startup Job. If such a startup is
-cancelled, the machine was never powered on and needs no shutdown.
 """
 
 from __future__ import annotations
@@ -36,6 +34,7 @@ from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
+    from homelab_api.meta import JsonObject
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
@@ -68,15 +67,11 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
         raise RequeueError(deps.after_requeue_delay(snapshot.now))
 
 
-def check_job_name(ctx: TransitionContext) -> None:
-    """Make sure that no other Job has the name of the startup Job, before the slot is locked.
-
-    This also sets `ctx.job_may_exist`, because an earlier try may already have created the claim's own Job.
-    """
-    claim = ctx.require_claim()
-    job_name = startup_job_name(claim.name, claim.uid)
+def check_job_is_allowed(ctx: TransitionContext) -> None:
+    """Create the Job with server-side dry run, so that a Job that would be denied leaves no pending shutdown."""
     try:
-        ctx.job_may_exist = ctx.deps.jobs.check_name(job_name, claim.namespace, claim.uid)
+        if ctx.job is None:
+            ctx.deps.jobs.dry_run_create(_job_manifest(ctx), ctx.claim_uid)
     except JobNameConflictError as error:
         raise job_name_conflict(ctx, error) from error
 
@@ -88,8 +83,6 @@ def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
     boot = with_startup(snapshot.boot, snapshot, deps.settings) if snapshot.power is PowerState.OFF else snapshot.boot
     annotations = Records(boot.for_claim(ctx.claim_uid), snapshot.command).changes(ctx.slot)
     ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, annotations, finalizers=with_finalizer(ctx.slot))
-    if boot.claim_uid != ctx.claim_uid and not ctx.job_may_exist:
-        deps.unlaunched.add(snapshot.key, ctx.claim_uid)
 
 
 def add_claim_finalizer(ctx: TransitionContext) -> None:
@@ -111,22 +104,17 @@ def delete_stale_node(ctx: TransitionContext) -> None:
 
 def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the startup Job, or find the one that an earlier try created."""
-    deps, claim = ctx.deps, ctx.require_claim()
-    name = startup_job_name(claim.name, claim.uid)
-    command = build_power_command(
-        ctx.slot, PowerAction.ON, deps.options.jobs.driver_image(), keep_relay_on=must_keep_relay_on(ctx.snapshot)
-    )
-    body = build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, deps.options.jobs, deps.pool_node_names())
     try:
-        ctx.job = deps.jobs.ensure(body, claim.uid)
+        ctx.job = ctx.deps.jobs.ensure(_job_manifest(ctx), ctx.claim_uid)
     except JobNameConflictError as error:
-        deps.locks.release(ctx.slot, cancel_startup(ctx.slot, claim.uid))
         raise job_name_conflict(ctx, error) from error
-    except ApiError as error:
-        if not error.refused:  # Only a denial proves that no Job exists.
-            deps.unlaunched.discard(ctx.snapshot.key)
-        raise
-    deps.unlaunched.discard(ctx.snapshot.key)
+
+
+def _job_manifest(ctx: TransitionContext) -> JsonObject:
+    claim, options, keep_relay_on = ctx.require_claim(), ctx.deps.options.jobs, must_keep_relay_on(ctx.snapshot)
+    command = build_power_command(ctx.slot, PowerAction.ON, options.driver_image(), keep_relay_on=keep_relay_on)
+    name = startup_job_name(claim.name, claim.uid)
+    return build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, options, ctx.deps.pool_node_names())
 
 
 def mark_claim_booting(ctx: TransitionContext) -> None:

@@ -4,8 +4,6 @@ import pytest
 from virtual.denials import DENIAL_RESPONSES, RequestDenier, RequestPattern
 from virtual.queries import job_commands
 
-from homelab_autoscaler.slot.boot_record import Boot
-
 pytestmark = pytest.mark.faults
 
 POLICY = DENIAL_RESPONSES["policy"]
@@ -37,16 +35,3 @@ def test_denied_startup_ends_at_the_deadline_with_the_servers_message(cluster, p
     assert cluster.slot().status.last_claim.last_failure_at is None
     assert not cluster.condition(cluster.slot(), "RequestDenied")
     assert job_commands(cluster) == []
-
-
-def test_claim_that_is_deleted_while_its_finalizer_is_denied_needs_no_shutdown(cluster):
-    cluster.add_machine()
-    cluster.intercept_requests(RequestDenier([(RequestPattern("PATCH", ".*/nodeclaims/[^/]+"), POLICY)]).respond)
-    claim = cluster.create_claim()
-    cluster.run(5)
-    assert Boot.annotation in cluster.slot().metadata.annotations
-    cluster.delete_claim(claim)
-    cluster.run(60)
-    assert not cluster.condition(cluster.slot(), "RequestDenied")
-    assert job_commands(cluster) == []
-    assert cluster.increase_size()

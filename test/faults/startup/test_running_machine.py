@@ -3,10 +3,8 @@
 from datetime import timedelta
 
 import pytest
-from virtual.request_hooks import RequestHook
 from virtual.third_parties import add_foreign_lock
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
@@ -233,20 +231,6 @@ def test_claim_keeps_waiting_when_pending_shutdown_is_damaged(cluster):
     cluster.annotate(cluster.slot(), {Boot.annotation: "nonsense"})
     cluster.run(30)
     assert_waits(cluster, claim)
-
-
-def test_claim_deleted_just_after_slot_was_locked_leaves_no_lock_or_pending_shutdown(cluster):
-    start_machine_without_slot(cluster, cordoned=False)
-    set_pause(cluster, "freeze", paused=True)
-    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
-    claim = cluster.create_claim()
-    hook = RequestHook(
-        cluster, lambda _, __, body: names.ANNOTATION_LOCK.encode() in body, action=lambda: cluster.delete_claim(claim)
-    )
-    cluster.run(10)
-    assert hook.triggered
-    assert read_lock(cluster.slot()) is None
-    assert not Boot.read(cluster.slot()).claim_uid
 
 
 def test_new_slot_waits_for_the_power_off_that_a_deleted_slot_may_have_sent(cluster):

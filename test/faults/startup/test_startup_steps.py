@@ -112,7 +112,7 @@ def test_startup_waits_while_unrelated_job_has_its_job_name(cluster):
     claim = cluster.create_claim()
 
     def create_conflicting_job(method, target, body):
-        if creates_job(method, target, body) and not cluster.jobs():
+        if method == "POST" and "/jobs" in target and not cluster.jobs():
             pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "other"}]}
             metadata = {"name": json.loads(body)["metadata"]["name"]}
             cluster.client.create_json(
@@ -137,7 +137,8 @@ def test_startup_waits_while_unrelated_job_has_its_job_name(cluster):
 )
 def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(cluster, response, commands):
     cluster.add_machine()
-    denier = deny_requests(cluster, "POST", ".*/jobs", response)
+    denier = RequestDenier([(RequestPattern("POST", ".*/jobs", dry_run=response is RBAC_DENIAL), response)])
+    cluster.intercept_requests(denier.respond)
     claim = cluster.create_claim()
     cluster.run(3)
     cluster.delete_claim(claim)
