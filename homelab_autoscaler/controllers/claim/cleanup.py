@@ -22,19 +22,15 @@ from homelab_api.v2alpha1 import (
     Node,
     NodeClaim,
     NodeClaimSpec,
-    PowerState,
     Reason,
     ReclaimSource,
-    SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.stored_requests import is_recorded
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.rules import missing_kubelet, standalone
 from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import can_finalize_claim
-from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.job_identity import is_requested_by
@@ -65,14 +61,9 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     if not has_running_job and (was_off or standalone.is_left_on(snapshot)):
         _complete(deps, claim, end_reason(claim), "" if was_off else standalone.why_left_on(snapshot))
         return None
-    if not has_running_job and missing_kubelet.should_drop_shutdown(snapshot, deps.settings):
-        _report_missing_kubelet(deps, snapshot)
-        _complete(deps, claim, end_reason(claim), missing_kubelet.describe(snapshot)[1], power_unknown=True)
-        return None
-    if not has_running_job and _should_give_up_shutdown(deps.settings, snapshot, claim):
-        warning = wording.describe_unconfirmed_shutdown(snapshot.command)
-        _report_power_unknown(deps, snapshot, warning)
-        _complete(deps, claim, end_reason(claim), warning, power_unknown=True)
+    if not has_running_job and (unknown := missing_kubelet.why_shutdown_is_dropped(snapshot, claim, deps.settings)):
+        deps.slot_status.set_conditions(snapshot.slot, unknown)
+        _complete(deps, claim, end_reason(claim), unknown.message, power_unknown=True)
         return None
     return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
 
@@ -112,24 +103,6 @@ def _is_abandoned(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         snapshot.slot.metadata.annotations.get(names.ANNOTATION_ABANDON),
     )
     return claim.uid in abandoned_uids or snapshot.slot.uid in abandoned_uids
-
-
-def _should_give_up_shutdown(settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether to give up on a pending shutdown: no heartbeat, and no shutdown attempts left.
-
-    One attempt is enough if the machine never came up and the shutdown Job could not reach it.
-    """
-    if snapshot.power is PowerState.ON or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
-        return False
-    if not snapshot.claim_needs_shutdown(claim):
-        return False
-    if snapshot.never_booted_and_unreachable(claim):
-        return True
-    out_of_attempts = claim.status.shutdown_attempts >= settings.max_attempts
-    last_shutdown_end = snapshot.shutdown_ended_at()
-    settle_time = timedelta(seconds=settings.power_off_wait)
-    may_be_shutting_down = last_shutdown_end is not None and snapshot.now < last_shutdown_end + settle_time
-    return out_of_attempts and not may_be_shutting_down
 
 
 def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
@@ -190,14 +163,11 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
     is_gone = claim.status.reason is Reason.MACHINE_GONE and not claim.status.shutdown_job_name
-    if (is_gone or snapshot.claim_needs_shutdown(claim)) and missing_kubelet.should_drop_shutdown(
-        snapshot, deps.settings
-    ):
-        _report_missing_kubelet(deps, snapshot)
+    unknown = missing_kubelet.why_shutdown_is_dropped(snapshot, claim, deps.settings)
+    if unknown and (is_gone or snapshot.claim_needs_shutdown(claim)):
+        deps.slot_status.set_conditions(snapshot.slot, unknown)
     elif not confirmed_off and not left_to_owner:
-        if not _should_give_up_shutdown(deps.settings, snapshot, claim):
-            return requeue_at
-        _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.command))
+        return requeue_at
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
 
 
@@ -213,23 +183,6 @@ def _pass_pending_shutdown(
     if not owning_claim.committed or relies_on_boot:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
-
-
-def _report_missing_kubelet(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
-    condition = new_condition(SlotCondition.POWER_UNKNOWN, True, *missing_kubelet.describe(snapshot))
-    deps.slot_status.set_conditions(snapshot.slot, condition)
-
-
-def _report_power_unknown(deps: ControllerDependencies, snapshot: SlotSnapshot, detail: str) -> None:
-    deps.slot_status.set_conditions(
-        snapshot.slot,
-        new_condition(
-            SlotCondition.POWER_UNKNOWN,
-            True,
-            "ShutdownNotConfirmed",
-            f"{detail}. Check whether the machine is still on",
-        ),
-    )
 
 
 def _clean_up_and_remove_finalizer(

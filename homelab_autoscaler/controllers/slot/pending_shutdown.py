@@ -1,6 +1,6 @@
 """The steps that maintain a slot's pending shutdown and finalizer outside of power operations.
 
-A pending progress records that the operator may have left the machine on. Normally a startup writes it and a shutdown
+A pending shutdown records that the operator may have left the machine on. Normally a startup writes it and a shutdown
 completes it. The steps here restore a removed finalizer, give up on a shutdown that cannot be confirmed, and clean up
 once the machine is off. See docs/design/crash-safety.md.
 """
@@ -16,11 +16,9 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_on_demand_taint, has_powered_off_taint
 from homelab_autoscaler.lifecycle.observation.boot import Records
-from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.rules import missing_kubelet, standalone
 from homelab_autoscaler.phase import Operation, next_event
-from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import MergePatch, patch_metadata
 from homelab_autoscaler.slot.finalizer import with_finalizer, without_finalizer
 from homelab_autoscaler.slot.lock import read_lock
@@ -77,15 +75,8 @@ def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepRe
         return CONTINUE
     if snapshot.owning_claim is not None or not snapshot.has_orphaned_shutdown:
         return CONTINUE
-    if missing_kubelet.should_drop_shutdown(snapshot, deps.settings):
-        reason, message = missing_kubelet.describe(snapshot)
-        return _drop_pending_shutdown(deps, snapshot, message, reason)
-    if snapshot.shutdown_progress.attempts < deps.settings.max_attempts:
-        return CONTINUE
-    if snapshot.power is not PowerState.OFF or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
-        return CONTINUE
-    warning = f"{wording.describe_unconfirmed_shutdown(snapshot.command)}. Check whether the machine is still on"
-    return _drop_pending_shutdown(deps, snapshot, warning)
+    unknown = missing_kubelet.why_shutdown_is_dropped(snapshot, None, deps.settings)
+    return _drop_pending_shutdown(deps, snapshot, unknown.message, unknown.reason) if unknown else CONTINUE
 
 
 def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:

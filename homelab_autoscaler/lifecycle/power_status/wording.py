@@ -16,7 +16,6 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.lifecycle.rules import missing_kubelet
 from homelab_autoscaler.phase.observation import Heartbeat
-from homelab_autoscaler.slot.power_off_command import Failure, PowerOffCommand
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -158,14 +157,6 @@ def stable_message(message: str, previous: str) -> str:
     This avoids a status write for each new number.
     """
     return previous if _NUMBERS_WITH_UNITS.sub("#", message) == _NUMBERS_WITH_UNITS.sub("#", previous) else message
-
-
-def describe_unconfirmed_shutdown(command: PowerOffCommand) -> str:
-    """Return a message that the machine may still be on because its shutdown Jobs failed or could not reach it."""
-    is_unreachable = command.failure is Failure.UNREACHABLE
-    summary = "the shutdown Job could not reach the machine" if is_unreachable else "every shutdown Job failed"
-    detail = f" ({command.error})" if command.error else ""
-    return f"{summary}{detail}, so the machine may still be on"
 
 
 def last_claim_powered_off(slot: Node) -> bool:

@@ -10,13 +10,15 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import find_condition
+from homelab_api.conditions import find_condition, new_condition
 from homelab_api.driver_catalog import is_relay
-from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, Reason, SlotCondition
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
+from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
 
 if TYPE_CHECKING:
+    from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
@@ -58,10 +60,23 @@ def is_overdue(snapshot: SlotSnapshot, settings: Settings) -> bool:
     return not any(at and at <= snapshot.now < at + timedelta(seconds=seconds) for at in powered_on_times)
 
 
-def should_drop_shutdown(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether the kubelet is overdue, and the slot controller has ended any shutdown that had begun."""
-    is_shutting_down = snapshot.shutdown_progress.in_progress or snapshot.settle_until() is not None
-    return not is_shutting_down and is_overdue(snapshot, settings)
+def why_shutdown_is_dropped(snapshot: SlotSnapshot, claim: NodeClaim | None, settings: Settings) -> Condition | None:
+    """Return the slot's PowerUnknown condition if the operator gives up on a pending shutdown, or else None.
+
+    It does so if the kubelet is overdue, or if the machine has no heartbeat and another attempt is pointless.
+    """
+    is_settled, progress = snapshot.settle_until() is None, snapshot.shutdown_progress
+    if is_settled and not progress.in_progress and is_overdue(snapshot, settings):
+        return new_condition(SlotCondition.POWER_UNKNOWN, True, *describe(snapshot))
+    is_silent = snapshot.power is PowerState.OFF and snapshot.heartbeat in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}
+    if not is_silent or (claim and not snapshot.claim_needs_shutdown(claim)):
+        return None
+    is_exhausted = (claim.status.shutdown_attempts if claim else progress.attempts) >= settings.max_attempts
+    if not (is_exhausted and is_settled) and not (claim and snapshot.never_booted_and_unreachable(claim)):
+        return None
+    detail = f" ({snapshot.command.error})" if snapshot.command.error else ""
+    message = f"no shutdown Job succeeded{detail}, so the machine may still be on. Check the machine"
+    return new_condition(SlotCondition.POWER_UNKNOWN, True, "ShutdownNotConfirmed", message)
 
 
 def is_reported(slot: Node) -> bool:

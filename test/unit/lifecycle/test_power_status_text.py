@@ -13,7 +13,7 @@ from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
 from homelab_autoscaler.phase.decision_table import RULES
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.boot_record import Boot
-from homelab_autoscaler.slot.power_off_command import Failure, Outcome, PowerOffCommand
+from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
@@ -186,13 +186,6 @@ def test_kubelet_reason_and_message_are_truncated(make):
     assert (
         len(re.search(r"\((.*)\)", wording.describe_power(make.snapshot(node=make.node("Unknown", "r" * 500))))[1])
         == 128
-    )
-
-
-def test_unconfirmed_shutdown_names_the_cause():
-    assert wording.describe_unconfirmed_shutdown(PowerOffCommand()).startswith("every shutdown Job failed, ")
-    assert wording.describe_unconfirmed_shutdown(PowerOffCommand(failure=Failure.UNREACHABLE, error="ssh")).startswith(
-        "the shutdown Job could not reach the machine (ssh), "
     )
 
 
