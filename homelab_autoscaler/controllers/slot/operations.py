@@ -109,7 +109,7 @@ def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapsh
         return StepResult(monitor=job.finished)
     if not snapshot.shutdown_progress.in_progress or not was_unsuspended_by_operator(job):
         return CONTINUE  # There is no shutdown to end, or `lifecycle/tampering.py` handles the Job.
-    end_if_finished(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, job))
+    end_if_finished(deps, snapshot, shutdown_monitor.check_job(deps, snapshot, job))
     return stop_and_requeue(deps, snapshot)
 
 
@@ -131,7 +131,7 @@ def _record_finished_startup(
     if read_lock(uncached_slot) != read_lock(snapshot.slot):
         # The cache is stale. The lock could already belong to the next shutdown.
         return stop_and_requeue(deps, snapshot)
-    end_if_finished(deps, snapshot, startup_monitor.check_finished_job(deps, snapshot, claim, job))
+    end_if_finished(deps, snapshot, startup_monitor.check_job(deps, snapshot, claim, job))
     return stop_and_requeue(deps, snapshot)
 
 
@@ -157,7 +157,7 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     """If an operation is in progress, have it monitored, report what it waits for and skip the remaining steps."""
     if not needs_monitor(snapshot):
         return CONTINUE
-    result = StepResult(requeue_at=rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
+    result = StepResult(stop=True, monitor=True)
     if snapshot.unfinished_jobs() and (deadline := earlier_boot_deadline(snapshot, deps.settings)):
         result |= StepResult(deadline, (conditions.earlier_startup_running(),))
     result |= _report_already_on_wait(deps, snapshot)

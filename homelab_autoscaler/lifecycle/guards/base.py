@@ -80,7 +80,7 @@ class Blocked:
 
 
 class DeniedJob(NamedTuple):
-    """A Job that was rolled back because the API server denied it, its pod or a request that starts it."""
+    """A Job that was rolled back because the API server denied it or a request that starts it."""
 
     operation: Operation
     claim_uid: str

@@ -30,7 +30,7 @@ from homelab_autoscaler.lifecycle.jobs.pod_problems import (
 from homelab_autoscaler.lifecycle.jobs.spec import BEFORE_CONTAINER
 from homelab_autoscaler.power.request import CHECK_CONTAINER, CONTAINER
 from homelab_autoscaler.power.result import NOTHING_SENT_CODES, ExitCode, OnOrOff, PowerResult
-from homelab_autoscaler.runtime import ConflictError, NotFoundError, get_or_none, reread
+from homelab_autoscaler.runtime import get_or_none
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 
 if TYPE_CHECKING:
@@ -109,41 +109,6 @@ class JobPodInspector:
         self.pod_timeout = timedelta(seconds=settings.job_pod_wait)
         self._observations: dict[str, _JobObservation] = {}
         self._lock = threading.Lock()
-
-    def missing_pod_check_at(self, job: Job, now: datetime) -> datetime | None:
-        """Return when to check why an unsuspended Job has no pod, or None if it has or had one."""
-        return job_timeout_start(job, now) + self.pod_timeout if _has_no_pod_yet(job) else None
-
-    def delete_job_if_pod_denied(self, job: Job, now: datetime) -> str:
-        """Delete the Job if the API server denies its pod, and return the denial message. Otherwise return "".
-
-        The delete has a resourceVersion precondition, so it fails if the Job's status has reported a pod in the
-        meantime. If a pod is found after the delete, the result is also "".
-        """
-        check_at = self.missing_pod_check_at(job, now)
-        if check_at is None or now < check_at:
-            return ""
-        fresh_job = self._reread_if_without_pod(job)
-        if fresh_job is None:
-            return ""
-        message = self._pod_denial_message(job)
-        if not message:
-            return ""
-        version = fresh_job.metadata.resource_version
-        try:
-            self._client.delete(
-                Job, job.name, job.namespace, uid=job.uid, resource_version=version, propagation="Background"
-            )
-        except (NotFoundError, ConflictError):
-            return ""
-        return "" if self._list_pods(job) else message
-
-    def _reread_if_without_pod(self, job: Job) -> Job | None:
-        """Return the Job from the API server if it is still waiting for its first pod, otherwise None."""
-        fresh_job = reread(self._client, job)
-        if fresh_job is None or fresh_job.deleting or not _has_no_pod_yet(fresh_job):
-            return None
-        return None if self._list_pods(job) else fresh_job
 
     def _pod_denial_message(self, job: Job) -> str:
         """Return the Job's last `FailedCreate` message, or "" if there is none or a pod was created."""

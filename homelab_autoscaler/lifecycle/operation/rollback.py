@@ -9,14 +9,12 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
 from homelab_autoscaler.lifecycle.guards.base import Blocked, DeniedJob, Effect
-from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon, undrain_patch
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ApiError, patch_metadata
@@ -134,28 +132,6 @@ def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str 
     if record.in_progress:
         annotations |= record.aborted().to_annotation()
     deps.locks.release_and_annotate(slot, annotations)
-
-
-def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
-    """Roll back a shutdown whose Job is unsuspended but whose pod the API server denies.
-
-    This runs in the slot controller and not in the Job monitor. Otherwise the slot controller could find the Job
-    deleted before the progress record shows the rollback, and assume that the Job has run.
-
-    Returns:
-        When to check again, or None if there is nothing to wait for.
-    """
-    job = next(iter(snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)), None)
-    if job is None or job.deleting or not was_unsuspended_by_operator(job):
-        return None
-    denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
-    if denial_message:
-        roll_back(deps, snapshot, job.name, denial_message)
-        return deps.after_requeue_delay(snapshot.now)
-    pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
-    if pod_check_at is not None and pod_check_at <= snapshot.now:
-        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # The pod is overdue, so keep polling.
-    return pod_check_at
 
 
 def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason: str) -> None:

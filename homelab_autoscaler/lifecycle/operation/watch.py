@@ -16,13 +16,16 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
+from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.lock import LockHeldError
+from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.operation import rollback
+from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.boot_record import cancel_startup
@@ -142,3 +145,39 @@ def _guard_message(operator: OperatorState, settings: Settings, snapshot: SlotSn
     inputs = GuardInput(operation, snapshot, settings, operator, claim.uid if claim else "", job)
     blocked = first_blocker(inputs)
     return blocked.message if blocked else ""
+
+
+def find_job_failure(
+    deps: Dependencies, snapshot: SlotSnapshot, job: Job, timeout_seconds: int, started_at: datetime
+) -> OperationEnd | datetime:
+    """Return how a Job that has not succeeded has failed or timed out, or else when to check it again.
+
+    The result has no `reason`. The caller deletes a Job that has not finished.
+    """
+    now, pods, settings = snapshot.now, deps.pods, deps.settings
+    timeout = timedelta(seconds=settings.effective_job_timeout(timeout_seconds))
+    # The Job controller normally enforces the timeout. Give it one more poll interval to do so.
+    deadline = started_at + timeout + timedelta(seconds=settings.monitor_poll)
+    # Kubernetes sets FailureTarget as soon as a Job is going to fail, and Failed once its pods have terminated.
+    failure = job.condition("Failed") or job.condition("FailureTarget")
+    if failure is not None and failure.last_transition_time is not None:
+        deadline = failure.last_transition_time + timedelta(seconds=settings.job_failure_target_grace)
+    if not job.failed and (failure is not None or now >= started_at + pods.pod_timeout):
+        pods.observe(job)  # The pod may be gone by the time the Job has failed.
+    if not job.failed and now < deadline:
+        return deadline
+    # A Job that is deleted next gives no later chance to find out whether its pod ran, so do not wait for the pod.
+    ended_at = (job_ended_at(job) or now) if job.failed else now - pods.pod_timeout
+    run_status = pods.run_status(job, ended_at, now) if failure else RunStatus.MAY_HAVE_RUN
+    if run_status is RunStatus.UNDETERMINED:
+        return deps.after_requeue_delay(now)
+    if job.failed:
+        deps.power_status.record_once(snapshot, job)
+    detail = failure.message if failure else f"timed out after {format_duration(timeout)}"
+    return OperationEnd(
+        EndEvent.JOB_TIMEOUT if failure is None or failure.reason == "DeadlineExceeded" else EndEvent.JOB_FAILED,
+        job.name,
+        message=pods.failure_message(job, detail, run_status),
+        never_ran=run_status is RunStatus.NEVER_RAN,
+        last_error=pods.driver_error(job) or pods.last_problem(job),
+    )

@@ -17,10 +17,10 @@ from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
 from homelab_autoscaler.lifecycle.observation.boot import Records, node_marker
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
 from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import ExitCode
@@ -34,6 +34,7 @@ from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime | None:
@@ -46,41 +47,32 @@ def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime
     if job is None:
         return None
     if not job.finished:
-        return _wait_for_job(deps, snapshot, job)
+        deps.locks.renew(snapshot.slot, LockKind.SCALE_DOWN)
+        return check_job(deps, snapshot, job)
     lock = read_lock(snapshot.slot)
     # Record the result only if this operator is responsible for the shutdown, and not another tool or process.
     if lock is None:
         is_ours = was_unsuspended_by_operator(job)
     else:
         is_ours = lock.kind == LockKind.SCALE_DOWN and deps.locks.can_take(lock)
-    return check_finished_job(deps, snapshot, job) if is_ours else None
+    return check_job(deps, snapshot, job) if is_ours else None
 
 
-def check_finished_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> OperationEnd | datetime:
-    """Return how the Job ended, or a requeue time while a failed Job's pod is still terminating.
-
-    Once the Job's result is known, its power driver's report is also recorded for the slot's `Power` condition.
-    """
+def check_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> OperationEnd | datetime:
+    """Return how the Job ended, or when to check it again. An overdue Job is deleted."""
     if job.succeeded:
         deps.power_status.record_once(snapshot, job)
         return OperationEnd(EndEvent.JOB_COMPLETED, job.name)
-    run_status = deps.pods.run_status(job, job_ended_at(job) or snapshot.now, snapshot.now)
-    if run_status is RunStatus.UNDETERMINED:
-        return deps.after_requeue_delay(snapshot.now)
-    deps.power_status.record_once(snapshot, job)
-    failure = job.condition("Failed")
-    timed_out = failure is not None and failure.reason == "DeadlineExceeded"
-    is_inhibited = run_status is RunStatus.NEVER_RAN and deps.pods.exited_with(job, ExitCode.INHIBITED)
+    seconds = snapshot.slot.spec.shutdown_timeout + (CHECK_CONTAINER_SECONDS if has_check_container(job) else 0)
+    end = find_job_failure(deps, snapshot, job, seconds, job_timeout_start(job, snapshot.now))
+    if not isinstance(end, OperationEnd):
+        return end
+    if not job.finished:
+        deps.jobs.delete(job)
+    is_inhibited = end.never_ran and deps.pods.exited_with(job, ExitCode.INHIBITED)
     cause = Failure.UNREACHABLE if deps.pods.exited_with(job, ExitCode.UNREACHABLE) else None
-    return OperationEnd(
-        EndEvent.JOB_TIMEOUT if timed_out else EndEvent.JOB_FAILED,
-        job.name,
-        events.SHUTDOWN_JOB_TIMEOUT if timed_out else events.SHUTDOWN_JOB_FAILED,
-        deps.pods.failure_message(job, failure.message if failure else "", run_status),
-        never_ran=run_status is RunStatus.NEVER_RAN,
-        failure=Failure.INHIBITED if is_inhibited else cause,
-        last_error=deps.pods.driver_error(job) or deps.pods.last_problem(job),
-    )
+    reason = events.SHUTDOWN_JOB_TIMEOUT if end.event is EndEvent.JOB_TIMEOUT else events.SHUTDOWN_JOB_FAILED
+    return replace(end, reason=reason, failure=Failure.INHIBITED if is_inhibited else cause)
 
 
 def check_missing_job(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime:
@@ -96,30 +88,6 @@ def check_missing_job(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEn
         return deps.after_requeue_delay(snapshot.now)
     message = f"Job {name} was deleted before the operator saw its result"
     return OperationEnd(EndEvent.FORCE_CLEANUP, name, events.JOB_DELETED, message)
-
-
-def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> OperationEnd | datetime:
-    """Renew the lock and return the unfinished Job's deadline. After the deadline, delete the Job as timed out."""
-    deps.locks.renew(snapshot.slot, LockKind.SCALE_DOWN)
-    seconds = snapshot.slot.spec.shutdown_timeout + (CHECK_CONTAINER_SECONDS if has_check_container(job) else 0)
-    timeout = timedelta(seconds=deps.settings.effective_job_timeout(seconds))
-    started_at = job_timeout_start(job, snapshot.now)
-    # The Job controller normally enforces the timeout. Give it one more poll interval to do so.
-    deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)
-    failure_target = job.condition("FailureTarget")  # Kubernetes sets this before Failed, while the pods terminate.
-    if failure_target is not None or snapshot.now >= started_at + deps.pods.pod_timeout:
-        deps.pods.observe(job)  # Inspect the pod now. It may be gone by the time the Job has failed.
-    if failure_target is not None and failure_target.last_transition_time is not None:
-        # The Job has already failed, so wait only for its pods to terminate.
-        deadline = failure_target.last_transition_time + timedelta(seconds=deps.settings.job_failure_target_grace)
-    if snapshot.now < deadline:
-        return deadline
-    deps.jobs.delete(job)
-    problem = deps.pods.last_problem(job)
-    message = f"Job {job.name} did not finish within {format_duration(timeout)}"
-    if problem:
-        message += f": {problem}"
-    return OperationEnd(EndEvent.JOB_TIMEOUT, job.name, events.SHUTDOWN_JOB_TIMEOUT, message, last_error=problem)
 
 
 def unlock_and_record_result(ctx: TransitionContext) -> None:

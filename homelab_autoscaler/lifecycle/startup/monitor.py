@@ -15,22 +15,19 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.core import Job
-from homelab_api.meta import Condition, format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guards.base import DeniedJob
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
 from homelab_autoscaler.lifecycle.observation.boot import Records
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
-from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import get_or_none, patch_metadata
 from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
@@ -38,7 +35,9 @@ from homelab_autoscaler.slot.lock import LockKind
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 if TYPE_CHECKING:
+    from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
     from homelab_autoscaler.settings import Settings
 
 
@@ -66,7 +65,6 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         claim = deps.claim_status.set_machine_committed(claim, message, power_requested=True, at=requested_at)
     if job is not None and not job.succeeded and not (job.failed and is_condition_true(claim, ClaimCondition.JOB_LOST)):
         # The Job has failed or is still running.
-        check_job = check_finished_job if job.failed else _wait_for_job
         return check_job(deps, snapshot, claim, job)
     if claim.phase is ClaimPhase.PENDING:
         # A pending claim has no startup Job to follow. It only makes progress here if its machine is already on.
@@ -92,53 +90,32 @@ def _find_job(snapshot: SlotSnapshot, claim: NodeClaim) -> Job | None:
     return next((job for job in jobs if is_requested_by(job, claim.uid)), None)
 
 
-def check_finished_job(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
-) -> OperationEnd | datetime:
-    """Return how the Job ended, or a requeue time while it is not yet known whether a failed Job's pod ever ran.
+def check_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job) -> OperationEnd | datetime:
+    """Renew the slot lock, and return how the Job ended or when to check it again. An overdue Job is deleted.
 
-    It renews the slot lock, and records the power driver's result of a failed Job.
-    The slot controller also calls this, for a Job whose claim no longer wants the machine.
+    A killed Job shows nothing about the machine, so the readiness gate decides, as it does for a deleted Job.
     """
     # After a leader change, renewing makes this process the lock's owner. Only the owner can unlock.
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     if job.succeeded:
         return OperationEnd(EndEvent.JOB_COMPLETED, claim=claim)
-    run_status = deps.pods.run_status(job, job_ended_at(job) or snapshot.now, snapshot.now)
-    if run_status is RunStatus.UNDETERMINED:
+    # A Job that has never been unsuspended has not failed. The claim's deadline ends that wait.
+    if is_awaiting_unsuspend(job) and not job.finished:
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
+    if not job.finished and _stop_packets(deps, snapshot, job):
         return deps.after_requeue_delay(snapshot.now)
-    deps.power_status.record_once(snapshot, job)
-    failure = job.condition("Failed")
-    message = deps.pods.failure_message(job, failure.message if failure else "", run_status)
-    timed_out = failure is not None and failure.reason == "DeadlineExceeded"
-    return _fail_unless_killed(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
-
-
-def _fail_unless_killed(
-    deps: Dependencies, claim: NodeClaim, job: Job, failure: OperationEnd
-) -> OperationEnd | datetime:
-    """Return the failure, or a requeue time if the Job was killed. Delete the Job if it has not finished.
-
-    A killed Job shows nothing about the machine, so the readiness gate decides, as it does for a deleted Job.
-    """
-    may_be_booting = claim.is_starting_up and not (failure.never_ran or job.suspended)
-    was_killed = may_be_booting and deps.pods.was_killed(job, timed_out=failure.reason == Reason.STARTUP_JOB_TIMEOUT)
-    if was_killed:
-        deps.claim_status.set_conditions(claim, job_lost_condition(events.JOB_KILLED, failure.message))
-        deps.recorder.event(claim, "Warning", events.JOB_KILLED, failure.message)
+    started_at = timeout_start(snapshot, job_timeout_start(job, snapshot.now))  # A pause restarts the timeout.
+    end = find_job_failure(deps, snapshot, job, snapshot.slot.spec.startup_timeout, started_at)
+    if not isinstance(end, OperationEnd):
+        return end
+    timed_out, may_be_booting = end.event is EndEvent.JOB_TIMEOUT, not (end.never_ran or job.suspended)
+    if was_killed := claim.is_starting_up and may_be_booting and deps.pods.was_killed(job, timed_out=timed_out):
+        deps.claim_status.set_conditions(claim, job_lost_condition(events.JOB_KILLED, end.message))
+        deps.recorder.event(claim, "Warning", events.JOB_KILLED, end.message)
     if not job.finished:
         deps.jobs.delete(job)
-    return deps.after_requeue_delay(deps.clock.now()) if was_killed else failure
-
-
-def _failure(claim: NodeClaim, message: str, run_status: RunStatus, *, timed_out: bool) -> OperationEnd:
-    return OperationEnd(
-        EndEvent.JOB_TIMEOUT if timed_out else EndEvent.JOB_FAILED,
-        reason=Reason.STARTUP_JOB_TIMEOUT if timed_out else Reason.STARTUP_JOB_FAILED,
-        message=message,
-        claim=claim,
-        never_ran=run_status is RunStatus.NEVER_RAN,
-    )
+    reason = Reason.STARTUP_JOB_TIMEOUT if timed_out else Reason.STARTUP_JOB_FAILED
+    return deps.after_requeue_delay(snapshot.now) if was_killed else replace(end, reason=reason, claim=claim)
 
 
 def _run_readiness_gate(
@@ -203,33 +180,6 @@ def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeC
     return deps.claim_status.set_conditions(claim, job_lost_condition(events.JOB_DELETED, message))
 
 
-def _wait_for_job(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
-) -> OperationEnd | datetime | None:
-    """Monitor an unfinished startup Job, and delete it if it is failing or overdue."""
-    deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
-    if _stop_packets(deps, snapshot, job):
-        return deps.after_requeue_delay(snapshot.now)
-    denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
-    if denial_message:
-        return _roll_back_denied_pod(deps, snapshot, claim, job, denial_message)
-    # The Job controller sets FailureTarget as soon as a Job is going to fail, and Failed once its pods have terminated.
-    failure_target = job.condition("FailureTarget")
-    if failure_target is not None or snapshot.now >= job_timeout_start(job, snapshot.now) + deps.pods.pod_timeout:
-        deps.pods.observe(job)  # Inspect the pod now. It may be gone by the time the Job has failed.
-    if failure_target is not None and failure_target.last_transition_time is not None:
-        fail_at = failure_target.last_transition_time + timedelta(seconds=deps.settings.job_failure_target_grace)
-        if snapshot.now < fail_at:
-            return fail_at
-        # The Job is deleted next, so there is no later chance to find out whether its pod ran. Backdating `ended_at`
-        # makes `run_status` decide now instead of returning UNDETERMINED.
-        run_status = deps.pods.run_status(job, ended_at=fail_at - deps.pods.pod_timeout, now=snapshot.now)
-        message = deps.pods.failure_message(job, failure_target.message, run_status)
-        timed_out = failure_target.reason == "DeadlineExceeded"
-        return _fail_unless_killed(deps, claim, job, _failure(claim, message, run_status, timed_out=timed_out))
-    return _enforce_job_timeout(deps, snapshot, claim, job)
-
-
 def _stop_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
     """Delete a Wake-on-LAN Job whose machine is already usable. Return whether it was deleted.
 
@@ -252,44 +202,6 @@ def _is_only_sending(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bo
 
 def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:
     return uses_wake_on_lan(snapshot.slot) and snapshot.is_usable and not snapshot.command.may_take_effect
-
-
-def _enforce_job_timeout(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
-) -> OperationEnd | datetime:
-    """Delete the Job and end the startup if the Job is overdue. Otherwise return when to check again."""
-    started_at = timeout_start(snapshot, job_timeout_start(job, snapshot.now))  # A pause restarts the timeout.
-    timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout))
-    # The Job controller normally enforces the deadline. Give it one more poll interval to do so.
-    deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)
-    if snapshot.now >= deadline and is_awaiting_unsuspend(job):
-        # The Job has not failed. For example, unsuspending it is denied. The claim's deadline ends the wait.
-        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    if snapshot.now >= deadline:
-        detail = f"timed out after {format_duration(timeout)}"
-        message = deps.pods.failure_message(job, detail, RunStatus.MAY_HAVE_RUN)
-        return _fail_unless_killed(deps, claim, job, _failure(claim, message, RunStatus.MAY_HAVE_RUN, timed_out=True))
-    pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
-    if pod_check_at is not None and snapshot.now < pod_check_at:  # No pod yet. Check early whether it was denied.
-        return min(deadline, pod_check_at)
-    return deadline
-
-
-def _roll_back_denied_pod(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job, denial_message: str
-) -> datetime | None:
-    """Roll back a startup whose Job was deleted because its pod was denied. No attempt is counted.
-
-    The claim is updated first, because it is not retried while `powerRequestedAt` is set. A crash between the two
-    writes leaves an unnecessary pending shutdown on the slot, which does not affect the retry.
-    """
-    deps.denied_jobs[snapshot.key] = DeniedJob(Operation.START_NODE, claim.uid, snapshot.now, denial_message)
-    deps.claim_status.reset_startup(claim, f"Job {job.name} was cancelled: {denial_message}")
-    slot = deps.locks.latest_slot(snapshot.slot)
-    deps.locks.release(slot, cancel_startup(slot, claim.uid))
-    message = f"Job {job.name} was cancelled because the API server denied its pod: {denial_message}"
-    deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
-    return None
 
 
 def job_lost_condition(reason: str, message: str) -> Condition:

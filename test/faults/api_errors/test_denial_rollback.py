@@ -8,7 +8,6 @@ from virtual.queries import is_off_and_idle, job_commands
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
-from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
@@ -19,20 +18,17 @@ def deny(cluster, method, path):
     return denier.rules.clear
 
 
-def deny_pods(cluster):
-    fault = Fault(kind="error", code=403, verb="create", resource="/pods", user="*job-*", message=RBAC_DENIAL.message)
-    cluster.plane.server.faults.add(fault)
-    return cluster.plane.server.faults.clear
+UNSUSPEND = ("PATCH", ".*/jobs/.+")
 
 
-def shut_down_until_rollback(cluster, denied, *, claimed=True):
+def shut_down_until_rollback(cluster, denied=UNSUSPEND, *, claimed=True):
     """Return the function that ends the denial. Afterwards, the evicted pod is back on the node."""
     cluster.add_machine(on=not claimed, boot_seconds=3)
     if claimed:
         claim = cluster.claim_and_wait_until_ready()
         cluster.create_pod("app")
         cluster.delete_claim(claim)
-    allow = deny(cluster, *denied) if denied else deny_pods(cluster)
+    allow = deny(cluster, *denied)
     cluster.until("rolled back", lambda: "ShutdownAborted" in cluster.reasons(), within=400)
     cluster.create_pod("app")
     cluster.run(2)
@@ -42,8 +38,8 @@ def shut_down_until_rollback(cluster, denied, *, claimed=True):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("denied", "claimed"),
-    [(None, True), (None, False), (("POST", ".*/jobs"), True), (("PATCH", ".*/jobs/.+"), True)],
-    ids=["pod", "pod without a claim", "create", "unsuspend"],
+    [(("POST", ".*/jobs"), True), (UNSUSPEND, True), (UNSUSPEND, False)],
+    ids=["create", "unsuspend", "without a claim"],
 )
 @pytest.mark.matrix
 def test_denied_shutdown_is_rolled_back_and_retried_when_the_node_is_empty(cluster, denied, claimed):
@@ -67,14 +63,14 @@ def test_denied_shutdown_is_rolled_back_and_retried_when_the_node_is_empty(clust
 
 @pytest.mark.exhaustive
 def test_denied_shutdown_drains_a_node_with_pods_again_after_six_hours(cluster):
-    shut_down_until_rollback(cluster, None)()
+    shut_down_until_rollback(cluster)()
     seconds = cluster.until("off", lambda: cluster.power() == "off", within=7 * 3600, step=60)
     assert 5.9 * 3600 < seconds < 6.1 * 3600
 
 
 @pytest.mark.slow
 def test_new_claim_ends_the_wait_after_a_denied_shutdown(cluster):
-    shut_down_until_rollback(cluster, None)()
+    shut_down_until_rollback(cluster)()
     again = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(again) == "ready", within=900, step=5)
     cluster.delete_claim(again)
@@ -83,7 +79,7 @@ def test_new_claim_ends_the_wait_after_a_denied_shutdown(cluster):
 
 @pytest.mark.slow
 def test_keep_off_and_force_each_retry_a_denied_shutdown_once(cluster):
-    allow = shut_down_until_rollback(cluster, None)
+    allow = shut_down_until_rollback(cluster)
     cluster.run(20)
     assert "keep-off m" in run_cli(cluster, "explain m -n lab")
     run_cli(cluster, "keep-off m -n lab")

@@ -205,7 +205,7 @@ def exercise_wake_on_demand(installed, pool):
 
 
 def denial_messages(pool, machine):
-    return [entry.message for entry in pool.slot(machine).status.conditions if entry.type == "RequestDenied"]
+    return [entry.message for entry in pool.slot(machine).status.conditions if entry.reason == "JobCannotStart"]
 
 
 def count_name_taken_events(installed):
