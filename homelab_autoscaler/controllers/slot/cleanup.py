@@ -56,9 +56,11 @@ def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     repairs = annotation_repair.find_repairs(snapshot, deps.settings)
     if not repairs:
         return CONTINUE
-    patch_metadata(deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}})
-    for repair in repairs:
-        deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, repair.message)
+    patch_metadata(deps.client, snapshot.slot, {"annotations": repairs})
+    for key, value in repairs.items():
+        if value != snapshot.slot.metadata.annotations.get(key):
+            message = f"annotation {key} was missing or invalid, so it was reset to {value}"
+            deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, message)
     return stop_and_requeue(deps, snapshot)
 
 

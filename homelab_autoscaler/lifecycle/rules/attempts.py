@@ -6,10 +6,11 @@ of shutdown Jobs in a row that have not powered the machine off.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
-from homelab_autoscaler.lifecycle.rules.annotation_repair import shutdown_sequence
+from homelab_api import names
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.shutdown_progress import next_attempt_or_retry_at
 
@@ -18,6 +19,10 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
+
+
+_MAX_SEQUENCE: Final = 10**8
+"""A number this high cannot have come from the operator."""
 
 
 def next_shutdown_attempt(snapshot: SlotSnapshot, settings: Settings) -> int | datetime:
@@ -40,19 +45,17 @@ def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
     then unsuspends it. This can take several reconciles. The number is reused as long as its Job does not exist and
     was not counted. A counted Job that is missing may have sent its power command, so the next Job gets a new number.
     """
-    claim = snapshot.owning_claim
-    record = snapshot.shutdown_progress
-    lock = read_lock(snapshot.slot)
-    current_sequence = shutdown_sequence(snapshot.slot)
-    if lock is None or lock.kind != LockKind.SCALE_DOWN or not current_sequence:
+    claim, record, lock = snapshot.owning_claim, snapshot.shutdown_progress, read_lock(snapshot.slot)
+    if lock is None or lock.kind != LockKind.SCALE_DOWN or record.claim_uid != (claim.uid if claim else ""):
         return False
-    name = shutdown_job_name(snapshot.slot, current_sequence)
-    claim_uid = claim.uid if claim else ""
-    if record.job_name != name or record.claim_uid != claim_uid:
-        return False  # The number belongs to another shutdown.
-    if any(job.name == name for job in snapshot.jobs):
-        return False
-    # Counting an attempt stores the Job's name on the claim, or in the progress record if there is no claim.
-    if claim is not None:
-        return claim.status.shutdown_job_name != name
-    return record.last_attempt_job_name != name
+    counted_name = claim.status.shutdown_job_name if claim else record.last_attempt_job_name
+    return record.job_name not in {"", counted_name, *(job.name for job in snapshot.jobs)}
+
+
+def last_shutdown_sequence(snapshot: SlotSnapshot) -> int:
+    """Return the highest number in the slot's annotation and in the names of its shutdown Jobs, or 0."""
+    job_names = [snapshot.shutdown_progress.job_name, *(claim.status.shutdown_job_name for claim in snapshot.claims)]
+    job_names += [job.name for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN]
+    stored = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQUENCE)
+    numbers = map(annotation_values.read_count, [stored, *(name.rpartition("-")[2] for name in job_names)])
+    return max((number for number in numbers if number and number < _MAX_SEQUENCE), default=0)

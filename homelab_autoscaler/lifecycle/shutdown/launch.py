@@ -32,8 +32,11 @@ from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.operation.unsuspend import check_guards, job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.rules import activity, conditions
-from homelab_autoscaler.lifecycle.rules.annotation_repair import shutdown_sequence
-from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence, next_shutdown_attempt
+from homelab_autoscaler.lifecycle.rules.attempts import (
+    can_reuse_sequence,
+    last_shutdown_sequence,
+    next_shutdown_attempt,
+)
 from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput
 from homelab_autoscaler.phase import Operation
@@ -71,7 +74,7 @@ def check_job_is_allowed(ctx: TransitionContext) -> None:
     """Create the Job with server-side dry run, so that no Node is drained for a Job that would be denied."""
     if can_reuse_sequence(ctx.snapshot):
         return  # The slot is locked only after a successful dry run, so there is no need to repeat it.
-    name = shutdown_job_name(ctx.slot, shutdown_sequence(ctx.slot) + 1)
+    name = shutdown_job_name(ctx.slot, last_shutdown_sequence(ctx.snapshot) + 1)
     try:
         ctx.deps.jobs.dry_run_create(_job_manifest(ctx, name), _requester_uid(ctx))
     except JobNameConflictError as error:
@@ -94,7 +97,7 @@ def lock_slot(ctx: TransitionContext) -> None:
         # been used since that attempt.
         if ctx.claim is None and not any(job.name == record.job_name for job in snapshot.jobs):
             drain_start = None
-        sequence = shutdown_sequence(ctx.slot) + 1
+        sequence = last_shutdown_sequence(ctx.snapshot) + 1
         annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] = str(sequence)
         record = _started_record(ctx, shutdown_job_name(ctx.slot, sequence))
     if drain_start is None and snapshot.needs_drain:
@@ -170,7 +173,7 @@ def drain_node_again(ctx: TransitionContext) -> None:
 
 def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the shutdown Job, or find the one that an earlier try created."""
-    name = shutdown_job_name(ctx.slot, shutdown_sequence(ctx.slot))
+    name = ShutdownProgress.read(ctx.slot).job_name
     try:
         ctx.job = ctx.deps.jobs.ensure(_job_manifest(ctx, name), _requester_uid(ctx))
     except JobNameConflictError as error:

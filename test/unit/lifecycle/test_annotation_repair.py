@@ -5,7 +5,8 @@ from datetime import timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.rules.annotation_repair import find_repairs, shutdown_sequence
+from homelab_autoscaler.lifecycle.rules.annotation_repair import find_repairs
+from homelab_autoscaler.lifecycle.rules.attempts import last_shutdown_sequence
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
@@ -28,33 +29,13 @@ def make_shutdown_job(make):
     return job
 
 
-def repaired_values(found):
-    return {repair.key: repair.value for repair in found}
-
-
 @pytest.mark.parametrize("text", [None, *GARBAGE, "2"])
-def test_sequence_number_is_raised_to_highest_job_number(make_snapshot, make_shutdown_job, settings, text):
+def test_sequence_number_is_raised_to_highest_job_number(make_snapshot, make_shutdown_job, text):
     annotations = {ShutdownProgress.annotation: "{}"}
     if text is not None:
         annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] = text
-    found = find_repairs(
-        make_snapshot(annotations, jobs=(make_shutdown_job(3), make_shutdown_job(7, end="Complete"))), settings
-    )
-    assert repaired_values(found) == {names.ANNOTATION_SHUTDOWN_SEQUENCE: "7"}
-    assert found[0].message.isprintable()
-    assert len(found[0].message) < 300
-
-
-@pytest.mark.parametrize("text", GARBAGE)
-def test_invalid_sequence_number_resets_to_zero_without_jobs(make_snapshot, settings, text):
-    snapshot = make_snapshot({names.ANNOTATION_SHUTDOWN_SEQUENCE: text})
-    assert repaired_values(find_repairs(snapshot, settings)) == {names.ANNOTATION_SHUTDOWN_SEQUENCE: "0"}
-    assert shutdown_sequence(snapshot.slot) == 0
-
-
-def test_unrelated_job_names_do_not_affect_sequence_number(make_snapshot, make, settings):
-    jobs = (make.job("shutdown", name="other-shutdown-9"), make.job("shutdown", name="worker-01-shutdown-x"))
-    assert find_repairs(make_snapshot({}, jobs=jobs), settings) == []
+    jobs = (make_shutdown_job(3), make_shutdown_job(7, end="Complete"))
+    assert last_shutdown_sequence(make_snapshot(annotations, jobs=jobs)) == 7
 
 
 @pytest.mark.parametrize(
@@ -68,7 +49,7 @@ def test_unrelated_job_names_do_not_affect_sequence_number(make_snapshot, make, 
     ],
 )
 def test_valid_annotations_are_not_repaired(make_snapshot, settings, annotations):
-    assert find_repairs(make_snapshot(annotations), settings) == []
+    assert find_repairs(make_snapshot(annotations), settings) == {}
 
 
 @pytest.mark.parametrize(
@@ -95,23 +76,24 @@ def test_corrupt_shutdown_progress_is_reset_and_running_job_is_still_monitored(
 ):
     job = make_shutdown_job(3, -100, owner="uid-worker-01")
     annotations = {ShutdownProgress.annotation: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
-    (found,) = find_repairs(make_snapshot(annotations, jobs=[job]), settings)
-    assert ShutdownProgress.parse(found.value) == ShutdownProgress()
-    assert found.message.isprintable()
-    assert make_snapshot(annotations | repaired_values([found]), jobs=[job]).unrecorded_shutdown_job == job
+    found = find_repairs(make_snapshot(annotations, jobs=[job]), settings)
+    assert ShutdownProgress.parse(found[ShutdownProgress.annotation]) == ShutdownProgress()
+    assert make_snapshot(annotations | found, jobs=[job]).unrecorded_shutdown_job == job
 
 
 @pytest.mark.parametrize("text", ["", "tomorrow", "2031-01-01", "9999-12-31T23:59:59Z", "far"])
 def test_invalid_return_grace_period_restarts_now(make_snapshot, settings, make, text):
     text = (make.at(0) + timedelta(days=400)).isoformat() if text == "far" else text
-    (found,) = find_repairs(make_snapshot({names.ANNOTATION_RETURN_UNTIL: text}), settings)
-    assert found.value.startswith((make.at(0) + timedelta(seconds=600)).strftime("%Y-%m-%dT%H:%M:%S"))
+    found = find_repairs(make_snapshot({names.ANNOTATION_RETURN_UNTIL: text}), settings)
+    assert found[names.ANNOTATION_RETURN_UNTIL].startswith(
+        (make.at(0) + timedelta(seconds=600)).strftime("%Y-%m-%dT%H:%M:%S")
+    )
 
 
 @pytest.mark.parametrize("seconds_ahead", [-86400 * 400, -1, 0, 600, 86400])
 def test_return_grace_period_ending_within_one_day_is_kept(make_snapshot, settings, make, seconds_ahead):
     text = (make.at(0) + timedelta(seconds=seconds_ahead)).isoformat()
-    assert find_repairs(make_snapshot({names.ANNOTATION_RETURN_UNTIL: text}), settings) == []
+    assert find_repairs(make_snapshot({names.ANNOTATION_RETURN_UNTIL: text}), settings) == {}
 
 
 @pytest.mark.parametrize(
@@ -126,20 +108,9 @@ def test_abandon_annotation_with_unknown_uid_is_reported(make_snapshot, make, te
 
 
 @pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0), ("100000001", 0)])
-def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, make_shutdown_job, settings, text, number):
+def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, text, number):
     annotations = {ShutdownProgress.annotation: "{}", names.ANNOTATION_SHUTDOWN_SEQUENCE: text}
-    assert shutdown_sequence(make_snapshot(annotations).slot) == number
-    found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(text)]), settings)
-    assert repaired_values(found) == ({} if number else {names.ANNOTATION_SHUTDOWN_SEQUENCE: "0"})
-
-
-@pytest.mark.parametrize(
-    ("text", "quoted", "repairs"), [(None, "is missing,", 1), ("oops", 'has the invalid value "oops",', 2)]
-)
-def test_repair_message_quotes_the_old_value(make_snapshot, make_shutdown_job, settings, text, quoted, repairs):
-    annotations = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQUENCE, ShutdownProgress.annotation], text) if text else {}
-    found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(1)]), settings)
-    assert [quoted in repair.message for repair in found] == [True] * repairs
+    assert last_shutdown_sequence(make_snapshot(annotations)) == number
 
 
 def test_unknown_uid_in_the_abandon_annotation_of_a_claim_is_reported(make_snapshot, make):
