@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
 
-CLAIM_WAIT: Final = timedelta(minutes=1)
-"""How long a running machine waits for a claim after its pool has resumed."""
+_RESUME_TOLERANCE: Final = timedelta(minutes=1)
+"""A boot that is seen this soon after a pool has resumed counts as running at that time."""
 _MESSAGES: Final = {
     UpsState.ON_BATTERY: "the UPS of pool {pool} is on battery, so no machine is powered on",
     UpsState.SHEDDING: "pool {pool} is in a power cut, so its machines stay off until mains power is back",
@@ -66,7 +66,7 @@ def unclaimed_since_resume(slot: Node, group: Group | None, claims: Iterable[Nod
     if at is None or (boot := Boot.read(slot)).is_owners or PowerOffCommand.read(slot).succeeded:
         return None
     last = slot.status.last_claim
-    if (boot.since or at) > at + CLAIM_WAIT or (last and last.requested_at and last.requested_at >= at):
+    if (boot.since or at) > at + _RESUME_TOLERANCE or (last and last.requested_at and last.requested_at >= at):
         return None
     reasons = {claim.metadata.annotations.get(names.ANNOTATION_END_REASON) for claim in claims if claim.holds_machine}
     return at if reasons <= {Reason.UPS_SHED} else None

@@ -16,17 +16,13 @@ from homelab_autoscaler.lifecycle.rules import activity, conditions, missing_kub
 from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.rules.mass_failure import detect_mass_failure
 from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
-from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON, NO_SHUTDOWN, why_left_on
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.machine_addresses import find_node_at_address
-from homelab_autoscaler.slot.power_cut import CLAIM_WAIT
 from homelab_autoscaler.slot.power_off_command import Failure
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from homelab_api.core import Job
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
@@ -149,30 +145,11 @@ def unreachable(inputs: GuardInput) -> Blocked | None:
 
 def recovering(inputs: GuardInput) -> Blocked | None:
     """Once mains power is back, a machine that is on or may be booting waits for its pool to resume and claim it."""
-    snapshot = inputs.snapshot
-    is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
-    resumed_at = None if snapshot.keep_off else snapshot.unclaimed_since_resume
-    if not (is_recovering or resumed_at):
+    cut = inputs.snapshot.power_cut
+    if cut is None or cut.state is not UpsState.RECOVERING:
         return None
-    if resumed_at is not None:
-        # The sources cannot ask during a freeze or while the operator is down.
-        started_at = None if is_far_ahead(inputs.operator.started_at, snapshot.now) else inputs.operator.started_at
-        start = max(resumed_at, started_at or resumed_at, _boot_end(inputs, resumed_at))
-        until = timeout_start(snapshot, start) + CLAIM_WAIT
-        message = "the pool has resumed after a power cut, so the machine stays on briefly in case it is requested"
-        return Blocked("PowerCut", message, until, effect=Effect.CANCEL) if snapshot.now < until else None
     message = "mains power is back, so the machine is not powered off before its pool resumes"
     return Blocked("PowerCut", message, effect=Effect.CANCEL)
-
-
-def _boot_end(inputs: GuardInput, resumed_at: datetime) -> datetime:
-    """Return when the node should be able to accept pods. Before that, no pod can request the machine."""
-    snapshot, since = inputs.snapshot, inputs.snapshot.observation.since
-    if since is None:
-        return resumed_at
-    timeout = timedelta(seconds=inputs.settings.registration_timeout(snapshot.slot.spec.startup_timeout))
-    remaining = timedelta() if snapshot.is_usable else timeout
-    return min(since + remaining, resumed_at + timeout)
 
 
 def unseen_boot(inputs: GuardInput) -> Blocked | None:

@@ -1,17 +1,12 @@
 """A machine that runs when its pool resumes after a power cut stays on if it is requested."""
 
-from dataclasses import replace
-
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.daemon_sets import DaemonSet
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
-from kube_sandbox.kubelet.runtime import READY_SECONDS
 
 pytestmark = pytest.mark.faults
 
@@ -77,32 +72,22 @@ def cut_and_restore_power(cluster, moment="off"):
     [
         ("pod", "Delete", "off"),
         ("pod", "Delete", "draining"),
-        ("rollout", "Keep", "just off"),
         ("schedule", "Delete", "just off"),
         ("minSize", "Keep", "outage"),
-        ("autoscaler", "Keep", "off"),
         ("user", "Keep", "draining"),
     ],
 )
 def test_source_takes_running_machine_without_power_cycle(cluster, source, nodes, moment):
-    calls = AutoscalerCallTracker(cluster.clock)
     boot_for(cluster, source, nodes)
     cut_and_restore_power(cluster, moment)
     before = cluster.commands()
-    if source in {"pod", "autoscaler"}:
+    if source == "pod":
         create_pending_pod(cluster.client, "app")
-    elif source == "rollout":
-        DaemonSet(cluster).set_image("v2", {READY_SECONDS: "-1"})
-    cluster.assembly = replace(cluster.assembly, autoscaler_calls=calls)
     cluster.restart()
-    cluster.run(55)
-    if source == "autoscaler":
-        calls.record_call()
-        assert cluster.get(Pod, "app").spec.node_name or cluster.increase_size()
-    cluster.run(70)
+    cluster.run(125)
     cluster.until("ready", lambda: ready_calls(cluster), within=300 if moment == "just off" else 30, step=5)
     assert (ready_calls(cluster), cluster.commands()) == ([CALLS[source]], before)
-    assert source not in {"pod", "autoscaler"} or cluster.get(Pod, "app").status.phase == "Running"
+    assert source != "pod" or cluster.get(Pod, "app").status.phase == "Running"
 
 
 @pytest.mark.slow
