@@ -31,7 +31,7 @@ from homelab_autoscaler.lifecycle.drain.policy import (
 )
 from homelab_autoscaler.lifecycle.node.patches import (
     cordon_patch,
-    drain_patch_with_fallbacks,
+    drain_patch,
     is_unschedulable,
     was_uncordoned_during_drain,
 )
@@ -272,28 +272,15 @@ class ShutdownDrainer:
         return DrainWait(min(deadline, snapshot.now + delay), (blocked,), volume_wait_started_at=started_at)
 
     def _cordon(self, snapshot: SlotSnapshot, node: CoreNode, started_at: datetime) -> tuple[str, bool]:
-        """Cordon and taint the Node. If that is denied, try the cordon and the taint separately. Either is enough.
-
-        Returns:
-            Why the Node is still schedulable or "", and whether that is a persistent denial.
-        """
-        was_uncordoned = was_uncordoned_during_drain(node)
-        first_error: ApiError | None = None
-        for patch in drain_patch_with_fallbacks(node, started_at):
-            node, error = self._nodes.try_cordon(node, patch)
-            if error is None:
-                if was_uncordoned and node.spec.unschedulable:
-                    message = f"node {node.name} was uncordoned during its drain, so the operator cordoned it again"
-                    message += _cancel_hint(snapshot)
-                    self._recorder.event(snapshot.slot, "Warning", events.CORDON_RESTORED, message)
-                break  # The fallbacks are only for denials.
-            first_error = first_error or error
-            if not error.refused:
-                break
-        if is_unschedulable(node):
+        """Cordon and taint the Node. Return why it is still schedulable or "", and whether that is a denial."""
+        patched, error = self._nodes.try_cordon(node, drain_patch(node, started_at))
+        if was_uncordoned_during_drain(node) and patched.spec.unschedulable:
+            message = f"node {node.name} was uncordoned during its drain, so the operator cordoned it again"
+            self._recorder.event(snapshot.slot, "Warning", events.CORDON_RESTORED, message + _cancel_hint(snapshot))
+        cause = error.message if error else "a webhook or another controller reverts the cordon"
+        if is_unschedulable(patched):
             return "", False
-        cause = first_error.message if first_error else "a webhook or another controller reverts the cordon"
-        return f"cannot cordon node {node.name}: {cause}", first_error is not None and first_error.refused
+        return f"cannot cordon node {node.name}: {cause}", error is not None and error.refused
 
 
 def _cancel_hint(snapshot: SlotSnapshot) -> str:

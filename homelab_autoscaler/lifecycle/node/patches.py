@@ -227,17 +227,6 @@ def drain_patch(node: CoreNode, since: datetime) -> JsonObject:
     return {**patch, "spec": spec} if spec else {}
 
 
-def drain_patch_with_fallbacks(node: CoreNode, since: datetime) -> list[JsonObject]:
-    """Return `drain_patch`, followed by the patches to try if it is denied: only the cordon, then only the taint."""
-    patch = drain_patch(node, since)
-    spec = patch.get("spec", {})
-    if not {"unschedulable", "taints"} <= spec.keys():
-        return [patch]
-    only_cordon = {**patch, "spec": {"unschedulable": spec["unschedulable"]}}
-    only_taint = {"spec": {"taints": spec["taints"]}}
-    return [patch, only_cordon, only_taint]
-
-
 def undrain_patch(node: CoreNode) -> JsonObject:
     """Return a patch that reverts `drain_patch` and `with_exclusion`."""
     patch: JsonObject = {}

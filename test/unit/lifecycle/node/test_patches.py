@@ -4,7 +4,6 @@ from homelab_api import names
 from homelab_autoscaler.lifecycle.node.patches import (
     cleanup_patch,
     drain_patch,
-    drain_patch_with_fallbacks,
     has_drain_changes,
     is_unschedulable,
     labels_and_provider_id_patch,
@@ -164,15 +163,6 @@ def test_drain_state_is_read_from_cordon_annotation_and_taint(
     assert is_unschedulable(node) == unschedulable
     assert was_uncordoned_during_drain(node) == uncordoned
     assert has_drain_changes(node) == has_changes
-
-
-def test_rejected_drain_falls_back_to_the_cordon_and_then_to_the_taint(make):
-    cordon = {"metadata": {"annotations": {CORDONED_BY: "drain"}}, "spec": {"unschedulable": True}}
-    taint = {"spec": {"taints": [DRAINING]}}
-    both = {**cordon, "spec": {"unschedulable": True, "taints": [DRAINING]}}
-    assert drain_patch_with_fallbacks(make.node(), make.at(0.5)) == [both, cordon, taint]
-    assert drain_patch_with_fallbacks(make.node(cordoned=True), make.now) == [taint]
-    assert drain_patch_with_fallbacks(make.node(taints=[DRAINING]), make.now) == [cordon]
 
 
 @pytest.mark.parametrize(
