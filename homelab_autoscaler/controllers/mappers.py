@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
     from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
-    from homelab_autoscaler.lifecycle.observation.identity import IdentityChangeTracker
 
 T = TypeVar("T")
 
@@ -86,15 +85,6 @@ class EventMappers:
         """Map a node to the slots that name it. More than one is a configuration error."""
         slots = self._cached.slots_for_node(node.name)
         return [Request(slot.namespace, slot.name) for slot in slots]
-
-    def slots_affected_by_node(self, identities: IdentityChangeTracker, node: CoreNode) -> list[Request]:
-        """Map a node to its slots, and to the slots of other nodes whose identity check depends on it.
-
-        Those nodes just started or stopped sharing a machine ID with this node, or may have swapped machines with it.
-        """
-        node_names = sorted(identities.affected_nodes(node))
-        slots = [slot for name in node_names for slot in self._cached.slots_for_node(name)]
-        return [*self.slots_of_node(node), *(Request(slot.namespace, slot.name) for slot in slots)]
 
     def slot_of_job(self, job: Job) -> list[Request]:
         """Map a lifecycle Job to its slot. Probe Jobs are left out."""

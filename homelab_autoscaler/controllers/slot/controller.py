@@ -29,7 +29,6 @@ from homelab_autoscaler.controllers.slot import (
     wake,
 )
 from homelab_autoscaler.controllers.slot.result import Steps, stop_and_requeue
-from homelab_autoscaler.lifecycle.observation.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.operation.rollback import (
     abort_without_group,
     end_grace_period_without_group,
@@ -159,7 +158,6 @@ class SlotReconciler:
 
 def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorReconciler) -> Callable[[Request], None]:
     """Register the slot controller with the manager. Return the function that requests a reconcile."""
-    identities = IdentityChangeTracker(deps.snapshots.identity_checker, deps.cached.slots_for_node)
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     controller = (
         ControllerBuilder(manager, "slot")
@@ -167,7 +165,7 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .watches(Node, mappers.related_slots, namespace=namespace, in_informer_thread=True)
         .watches(Node, mappers.conflicting_slots, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.with_related(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
-        .watches(CoreNode, partial(mappers.slots_affected_by_node, identities), in_informer_thread=True)
+        .watches(CoreNode, mappers.slots_of_node, in_informer_thread=True)
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(

@@ -14,7 +14,6 @@ However, two clones that share both IDs and have never run at the same time look
 
 from __future__ import annotations
 
-import threading
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
@@ -205,64 +204,6 @@ class IdentityChecker:
             for node in self.nodes_with_id(id_key)
             if node.name != exclude and observed_power(node) is PowerState.ON
         ]
-
-
-class IdentityChangeTracker:
-    """Finds the Nodes whose identity must be checked again because another Node changed.
-
-    The identity check of one Node depends on other Nodes. Its result can change when an ID starts or stops being shared
-    by two Ready Nodes, or when a machine appears or disappears under another slot's Node name. The tracker remembers
-    the IDs of each Ready Node to notice these changes. It returns at most one Node per ID, so that a large pool of
-    clones causes no extra work.
-    """
-
-    def __init__(self, checker: IdentityChecker, slots_for_node: Callable[[str], Sequence[Node]]) -> None:
-        self._checker = checker
-        self._slots_for_node = slots_for_node
-        self._ids_by_ready_node: dict[str, frozenset[str]] = {}
-        self._lock = threading.Lock()
-
-    def affected_nodes(self, node: CoreNode) -> set[str]:
-        """Return the names of the other Nodes to reconcile after this Node changed or was deleted."""
-        cached_node = self._checker.get_node(node.name)
-        current_ids: frozenset[str] = frozenset()
-        if cached_node is not None and observed_power(cached_node) is PowerState.ON:
-            current_ids = frozenset(reported_id_index_keys(cached_node))
-        with self._lock:
-            previous_ids = self._ids_by_ready_node.pop(node.name, frozenset())
-            if current_ids:
-                self._ids_by_ready_node[node.name] = current_ids
-        changed_ids = current_ids.symmetric_difference(previous_ids)
-        if not changed_ids:
-            return set()
-        affected: set[str] = set()
-        for id_key in changed_ids:
-            others = self._checker.ready_nodes_with_id(id_key, exclude=node.name)
-            if len(others) == 1:  # With two or more, the ID is shared with or without this Node.
-                affected.add(others[0].name)
-        return affected | self._swapped_nodes(cached_node or node)
-
-    def _swapped_nodes(self, node: CoreNode) -> set[str]:
-        """Return the names of the Nodes that this Node may have swapped machines with.
-
-        If this is slot A's Node, they are:
-
-        - Slot B's Node, if this Node reports the pair that slot B recorded.
-        - The Node that reports the pair that slot A recorded.
-        """
-        swapped: set[str] = set()
-        matching_slot = self._checker.slot_with_pair(reported_identity(node).pair)
-        if matching_slot is not None:
-            swapped.add(matching_slot.spec.kubernetes_node_name)
-        for slot in self._slots_for_node(node.name):
-            recorded = recorded_identity(slot)
-            if self._checker.slot_with_pair(recorded.pair) is None:
-                continue  # No record, or one shared by clones.
-            candidates = self._checker.nodes_with_id(recorded.system_uuid_key)
-            matching_nodes = [other for other in candidates if reported_identity(other).pair == recorded.pair]
-            if len(matching_nodes) == 1:
-                swapped.add(matching_nodes[0].name)
-        return swapped - {node.name}
 
 
 def _accepted_result(node: CoreNode, shared_ids: Sequence[str]) -> IdentityCheck:

@@ -145,7 +145,7 @@ def test_cloned_machines_work_and_both_slots_report_shared_id(cluster):
     add_two_machines(cluster, a=IDENTITY_A, b=IDENTITY_A)
     first = cluster.claim_and_wait_until_ready("a")
     second = cluster.claim_and_wait_until_ready("b")
-    cluster.run(5)
+    cluster.run(cluster.settings.idle_resync)
     for name in ("a", "b"):
         assert cluster.condition(cluster.slot(name), "SharedMachineId")
         assert cluster.slot(name).status.phase == "ready"
@@ -173,7 +173,7 @@ def test_shared_machine_id_warns_that_agent_may_confuse_machines(cluster, machin
     cluster.add_machine("b", hardware_ids=(IDENTITY_A[0], machine_id_of_b))
     cluster.claim_and_wait_until_ready("a")
     cluster.claim_and_wait_until_ready("b")
-    cluster.run(5)
+    cluster.run(cluster.settings.idle_resync)
     condition = cluster.condition(cluster.slot("a"), "SharedMachineId")
     assert condition.reason == reason
     assert ("agent" in condition.message) is (reason == "DuplicateIdWithAgent")
@@ -280,5 +280,4 @@ def test_wrong_machine_is_reported_once_its_old_node_becomes_unknown(cluster):
         return cluster.node("b").condition("Ready").status == "Unknown"
 
     cluster.until("its old Node is Unknown", is_old_node_unknown)
-    cluster.run(2)
-    assert cluster.condition(cluster.slot("a"), "WrongMachine")
+    cluster.until("reported", lambda: cluster.condition(cluster.slot("a"), "WrongMachine"), within=305, step=5)

@@ -6,7 +6,6 @@ import pytest
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.lifecycle.observation.identity import (
-    IdentityChangeTracker,
     IdentityCheck,
     IdentityChecker,
     recorded_identity,
@@ -157,32 +156,6 @@ def test_missing_node_is_not_wrong_machine(slot):
     )
 
 
-def test_other_slot_is_requeued_only_when_duplicate_appears_or_disappears():
-    present = {}
-    machines = IdentityChecker(
-        lambda _: [], lambda reported: [n for n in present.values() if reported.endswith(MACHINE_ID)], present.get
-    )
-    duplicates = IdentityChangeTracker(machines, lambda _: [])
-
-    def update_node(name, ready="True"):
-        present[name] = node(name, OTHER_UUID, MACHINE_ID, ready)
-        return duplicates.affected_nodes(present[name])
-
-    def delete_node(name):
-        return duplicates.affected_nodes(present.pop(name))
-
-    assert update_node("a") == set()
-    assert update_node("a") == set(), "an unchanged Node affects no other slot"
-    assert update_node("b") == {"a"}
-    assert update_node("b") == set()
-    assert update_node("c") == set(), "both are already known duplicates"
-    assert delete_node("c") == set()
-    assert update_node("b", "Unknown") == {"a"}
-    assert update_node("b") == {"a"}
-    assert delete_node("b") == {"a"}
-    assert delete_node("a") == set()
-
-
 def test_swapped_machines_are_both_reported(slot):
     slots = [slot("a", UUID, MACHINE_ID), slot("b", OTHER_UUID, OTHER_MACHINE_ID)]
     nodes = [node("node-a", OTHER_UUID, OTHER_MACHINE_ID), node("node-b", UUID, MACHINE_ID)]
@@ -195,24 +168,6 @@ def test_match_is_ignored_if_other_slot_has_new_unknown_machine(slot):
     slots = [slot("a", UUID, MACHINE_ID), slot("b", OTHER_UUID, OTHER_MACHINE_ID)]
     nodes = [node("node-a", "9" * 8 + UUID[8:], "7" * 31 + "8"), node("node-b", UUID, MACHINE_ID)]
     assert IdentityChecker.from_lists(slots, nodes).check(slots[1], nodes[1]).wrong_machine_message == ""
-
-
-def test_cloned_machines_do_not_requeue_each_other(slot):
-    slots = [slot(name, UUID, MACHINE_ID) for name in ("a", "b", "c")]
-    nodes = [node(f"node-{name}", UUID, MACHINE_ID) for name in ("a", "b", "c")]
-    duplicates = IdentityChangeTracker(
-        IdentityChecker.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
-    )
-    assert duplicates.affected_nodes(nodes[0]) == set()
-
-
-def test_node_with_identity_of_another_slot_requeues_that_slot(slot):
-    slots = [slot("a", UUID, MACHINE_ID), slot("b", OTHER_UUID, OTHER_MACHINE_ID)]
-    nodes = [node("node-b", UUID, MACHINE_ID)]
-    duplicates = IdentityChangeTracker(
-        IdentityChecker.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
-    )
-    assert duplicates.affected_nodes(nodes[0]) == {"node-a"}
 
 
 @pytest.mark.parametrize(
@@ -264,17 +219,6 @@ def test_wrong_machine_message_gives_the_state_of_its_own_node(slot, other_nodes
         .check(slots[0], own)
         .wrong_machine_message.endswith(f"and that slot's node node-b {state}")
     )
-
-
-@pytest.mark.parametrize(("others", "affected"), [(["x"], {"x"}), (["x", "y"], set())])
-def test_change_of_a_node_affects_the_single_node_that_has_its_slots_machine(slot, others, affected):
-    a = slot("a", UUID, MACHINE_ID)
-    nodes = [node("node-a", OTHER_UUID, OTHER_MACHINE_ID), *map(node, others)]
-    duplicates = IdentityChangeTracker(
-        IdentityChecker.from_lists([a], nodes), lambda name: [a] if name == "node-a" else []
-    )
-    assert duplicates.affected_nodes(nodes[0]) == affected
-    assert duplicates.affected_nodes(nodes[0]) == set()
 
 
 def test_uuid_is_stored_in_one_byte_order_and_machine_id_is_not_reordered():
