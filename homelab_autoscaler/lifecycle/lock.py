@@ -28,7 +28,7 @@ from homelab_autoscaler.runtime import (
     get_or_none,
     patch_metadata,
 )
-from homelab_autoscaler.slot.lock import LockKind, SlotLock, first_seen_annotation, lease_annotation, read_lock
+from homelab_autoscaler.slot.lock import LockKind, SlotLock, lease_annotation, read_lock
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -44,7 +44,6 @@ _LOCK_ANNOTATIONS: Final = (
     names.ANNOTATION_LOCK_TIMESTAMP,
     names.ANNOTATION_LOCK_TIMEOUT,
     names.ANNOTATION_LOCK_LEASE,
-    names.ANNOTATION_LOCK_FIRST_SEEN,
 )
 _MAX_LOCK_SECONDS: Final = 86400.0
 
@@ -89,6 +88,7 @@ class SlotLocks:
         self._leadership = leadership
         self._timeout = timeout
         self._max_timeout = max_timeout
+        self._first_seen: dict[tuple[str, str, str, datetime | None], datetime] = {}
 
     @property
     def owner(self) -> str:
@@ -116,7 +116,7 @@ class SlotLocks:
         lock = read_lock(slot)
         if lock is None or self.can_take(lock):
             return None
-        return LockHeldError(slot.name, lock, lock.expires_at(self._clock.now(), self._timeout, self._max_timeout))
+        return LockHeldError(slot.name, lock, self._expires_at(lock))
 
     def can_take(self, lock: SlotLock) -> bool:
         """Return whether the lock is this process's, has expired, or was left by an earlier leader.
@@ -126,37 +126,18 @@ class SlotLocks:
         Another process's lock with the same `leaseTransitions` must expire too, because that process may be a second
         operator that runs by mistake.
         """
-        if lock.owner == self.owner:
-            return True
-        now = self._clock.now()
-        if now >= lock.expires_at(now, self._timeout, self._max_timeout):
+        if lock.owner == self.owner or self._clock.now() >= self._expires_at(lock):
             return True
         same_lease = lock.lease_uid != "" and lock.lease_uid == self._leadership.lease_uid
         # `lease_transitions` is -1 if the lock's owner value does not include it.
         return same_lease and 0 <= lock.holder.lease_transitions < self._leadership.transitions
 
-    def record_first_seen(self, slot: Node) -> Node:
-        """Record on the slot when a lock without a usable expiry time was first seen.
-
-        Such a lock is unparsable or dated in the future, so its timeout counts from that time. The time is stored on
-        the slot so that a restart does not extend the wait. It is written once per lock and removed when the lock is
-        gone, so that it is not applied to the next lock.
-
-        Returns:
-            The updated slot, or the given slot if there was nothing to write.
-
-        Raises:
-            ConflictError: The slot changed since it was read.
-        """
-        lock = read_lock(slot)
-        if lock is None:
-            stale = names.ANNOTATION_LOCK_FIRST_SEEN in slot.metadata.annotations
-            return self._annotate(slot, {names.ANNOTATION_LOCK_FIRST_SEEN: None}) if stale else slot
-        now = self._clock.now()
-        already_recorded = lock.first_seen_at is not None and lock.first_seen_at <= now
-        if already_recorded or not lock.needs_first_seen(now) or self.can_take(lock):
-            return slot
-        return self._annotate(slot, {names.ANNOTATION_LOCK_FIRST_SEEN: first_seen_annotation(lock, now)})
+    def _expires_at(self, lock: SlotLock) -> datetime:
+        """Return when the lock expires. One without a usable time counts from when this process first saw it."""
+        seen_at, key = self._clock.now(), (lock.slot_uid, lock.kind, lock.owner, lock.taken_at)
+        if lock.needs_first_seen(seen_at) or key in self._first_seen:
+            seen_at = min(self._first_seen.setdefault(key, seen_at), seen_at)
+        return lock.expires_at(seen_at, self._timeout, self._max_timeout)
 
     def acquire(
         self,
@@ -190,8 +171,6 @@ class SlotLocks:
         if is_held_and_fresh and not extra_annotations and finalizers is None:
             return slot
         metadata: dict[str, object] = {
-            # The first-seen annotation (see `record_first_seen`) of a replaced lock stays until `release`. If another
-            # tool writes the same expired lock again, the operator then does not wait for it a second time.
             "annotations": {
                 names.ANNOTATION_LOCK: kind.value,
                 **self._owner_annotations(),

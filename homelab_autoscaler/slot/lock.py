@@ -1,18 +1,15 @@
 """Parse the operation lock in a slot's annotations and compute when it expires.
 
 Other tools also read and write the kind, owner, timestamp and timeout annotations, so their format is fixed. "Owner"
-here means the process that holds the lock, not the machine's owner. The operator adds two annotations of its own:
-
-- The leader election Lease under which the lock was taken, so that a later leader need not wait for the lock to expire.
-  The value includes the lock's owner, so it no longer applies after another tool acquires the lock.
-- When the operator first saw a lock that is unreadable or dated in the future. Such a lock's expiry counts from then.
+here means the process that holds the lock, not the machine's owner. The operator adds the leader election Lease
+under which the lock was taken, so that a later leader need not wait for the lock to expire. That value includes the
+lock's owner, so it no longer applies after another tool acquires the lock.
 
 An unreadable lock is still respected, because its writer meant to keep others out. See docs/design/state-machine.md.
 """
 
 from __future__ import annotations
 
-import hashlib
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
@@ -20,7 +17,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
-from homelab_api.meta import format_time
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
@@ -62,7 +58,7 @@ class SlotLock:
         taken_at: When the lock was taken or renewed, by the holder's clock. None if unreadable.
         timeout: Seconds from `taken_at` until the lock expires. None if unreadable.
         lease_uid: The UID of the holder's leader election Lease, or "" if none is named.
-        first_seen_at: When the operator first saw the lock, or None if that was not recorded.
+        slot_uid: The UID of the locked slot.
         unreadable: The invalid annotations, each formatted as `annotation "value"`.
     """
 
@@ -71,7 +67,7 @@ class SlotLock:
     taken_at: datetime | None
     timeout: float | None
     lease_uid: str = ""
-    first_seen_at: datetime | None = None
+    slot_uid: str = ""
     unreadable: tuple[str, ...] = ()
 
     @property
@@ -82,18 +78,17 @@ class SlotLock:
         return LockHolder(identity, -1 if transitions is None else transitions)
 
     def needs_first_seen(self, now: datetime) -> bool:
-        """Return whether the lock is unreadable or dated in the future, so that `first_seen_at` is needed."""
+        """Return whether the lock is unreadable or dated in the future, so that it counts from when it was seen."""
         return bool(self.unreadable) or self.taken_at is None or self.taken_at > now + _CLOCK_TOLERANCE
 
-    def expires_at(self, now: datetime, default_timeout: float, max_timeout: float) -> datetime:
+    def expires_at(self, first_seen: datetime, default_timeout: float, max_timeout: float) -> datetime:
         """Return when the lock expires, which may be in the past.
 
         Args:
-            now: The current time.
+            first_seen: When the caller first saw the lock, or the current time.
             default_timeout: Seconds for which an unreadable lock is respected after it was first seen.
             max_timeout: The upper limit in seconds for the lock's own timeout.
         """
-        first_seen = min(self.first_seen_at or now, now)
         default_expiry = first_seen + timedelta(seconds=default_timeout)
         if self.taken_at is None or self.timeout is None:
             return default_expiry
@@ -135,9 +130,7 @@ def read_lock(slot: Node) -> SlotLock | None:
         taken_at=taken_at,
         timeout=timeout,
         lease_uid=lease_uid if owner and lease_owner == owner else "",
-        first_seen_at=_read_first_seen(
-            slot_annotations.get(names.ANNOTATION_LOCK_FIRST_SEEN, ""), lock_fingerprint(kind, owner, taken_at)
-        ),
+        slot_uid=slot.uid,
         unreadable=tuple(_describe_annotation(key, slot_annotations.get(key)) for key in invalid_keys),
     )
 
@@ -145,26 +138,6 @@ def read_lock(slot: Node) -> SlotLock | None:
 def lease_annotation(lease_uid: str, owner: str) -> str | None:
     """Return the annotation value that ties a lock to its holder's Lease, or None without a Lease."""
     return f"{lease_uid}/{owner}" if lease_uid else None
-
-
-def first_seen_annotation(lock: SlotLock, now: datetime) -> str:
-    """Return the annotation value that records when the lock was first seen."""
-    return f"{format_time(now)} {lock_fingerprint(lock.kind, lock.owner, lock.taken_at)}"
-
-
-def lock_fingerprint(kind: str, owner: str, taken_at: datetime | None) -> str:
-    """Return a hash that distinguishes successive locks on a slot.
-
-    A new valid timestamp is a renewal and changes the hash. An unreadable timestamp does not, so a tool that keeps
-    writing invalid values cannot hold the slot forever.
-    """
-    text = "\n".join((kind, owner, format_time(taken_at) if taken_at else ""))
-    return hashlib.sha256(text.encode()).hexdigest()[:8]
-
-
-def _read_first_seen(text: str, current_fingerprint: str) -> datetime | None:
-    at, _, stored_fingerprint = text.partition(" ")
-    return annotation_values.read_time(at) if stored_fingerprint == current_fingerprint else None
 
 
 def _describe_annotation(key: str, value: str | None) -> str:

@@ -64,24 +64,6 @@ def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     return stop_and_requeue(deps, snapshot)
 
 
-def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record when another process's lock without a usable expiry was first seen. Its timeout starts then.
-
-    Also publish a warning if the lock is unreadable.
-    """
-    slot = deps.locks.record_first_seen(snapshot.slot)
-    if slot is snapshot.slot:
-        return CONTINUE  # Nothing was written.
-    lock = read_lock(slot)
-    if lock is not None and lock.unreadable:
-        message = (
-            f"the slot is marked as busy with another operation ({lock.describe()}), so power operations wait until "
-            "that expires. To continue sooner, correct or remove the invalid annotations"
-        )
-        deps.recorder.event(slot, "Warning", events.LOCK_UNREADABLE, message)
-    return stop_and_requeue(deps, snapshot)
-
-
 def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Release the lock of an operation that a reclaim interrupted. Nothing else would release it."""
     if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim) or snapshot.unfinished_jobs():

@@ -97,7 +97,6 @@ def _finish_earlier_work(steps: Steps) -> bool:
     return steps.run(
         status.report_last_job_failure,
         cleanup.repair_annotations,
-        cleanup.record_foreign_lock,
         status.report_node_retention,
         resolve_stopped_job,
         operations.resume_suspended_jobs,

@@ -96,7 +96,7 @@ def set_up_locks(make, annotations, lease=None):
 def seconds_until_free(make, annotations, lease=None):
     """Return the seconds from first seeing the lock until it can be acquired, or 0 if it is free at once."""
     slots, locks, clock = set_up_locks(make, annotations, lease)
-    locks.record_first_seen(slots.slot())
+    locks.conflict(slots.slot())
     blocker = locks.conflict(slots.slot())
     if blocker is None:
         return 0
@@ -200,22 +200,6 @@ def test_malformed_lock_expires_one_window_after_first_seen(make, broken):
     assert seconds_until_free(make, lock_annotations(make, **broken)) == WINDOW
 
 
-@pytest.mark.parametrize("broken", MALFORMED_LOCKS.values(), ids=MALFORMED_LOCKS)
-def test_restart_does_not_extend_malformed_lock(make, broken):
-    slots, locks, clock = set_up_locks(make, lock_annotations(make, **broken))
-    locks.record_first_seen(slots.slot())
-    assert slots.writes == 1
-    for minute in range(1, 5):
-        clock.advance(60)
-        restarted = SlotLocks(slots, clock, Lease(transitions=5 + minute), WINDOW, DAY)
-        restarted.record_first_seen(slots.slot())
-        blocker = restarted.conflict(slots.slot())
-        assert (blocker.until - clock.now()).total_seconds() == WINDOW - 60 * minute
-    clock.advance(60)
-    assert restarted.conflict(slots.slot()) is None
-    assert slots.writes == 1, "one write per lock"
-
-
 def test_lock_without_owner_keeps_its_valid_timeout(make):
     assert seconds_until_free(make, lock_annotations(make, owner=None, timeout="3600")) == 3600
     assert seconds_until_free(make, lock_annotations(make, -4000, owner=None, timeout="3600")) == WINDOW
@@ -224,7 +208,7 @@ def test_lock_without_owner_keeps_its_valid_timeout(make):
 def test_rewriting_malformed_lock_does_not_extend_it(make):
     slots, locks, clock = set_up_locks(make, lock_annotations(make, timeout="5m", taken="now"))
     for minute in range(5):
-        locks.record_first_seen(slots.slot())
+        locks.conflict(slots.slot())
         assert locks.conflict(slots.slot()) is not None
         slots.annotations |= lock_annotations(make, timeout="5m", taken=f"now, the {minute + 2}nd time")
         clock.advance(60)
@@ -239,46 +223,14 @@ def test_rewriting_malformed_lock_does_not_extend_it(make):
 def test_lock_with_future_timestamp_holds_while_it_is_renewed(make):
     slots, locks, clock = set_up_locks(make, lock_annotations(make, 3600))
     for minute in range(20):
-        locks.record_first_seen(slots.slot())
+        locks.conflict(slots.slot())
         assert locks.conflict(slots.slot()) is not None
         clock.advance(60)
         slots.annotations |= lock_annotations(make, 3600 + 60 * minute)
-    locks.record_first_seen(slots.slot())
+    locks.conflict(slots.slot())
     clock.advance(WINDOW)
-    locks.record_first_seen(slots.slot())
+    locks.conflict(slots.slot())
     assert locks.conflict(slots.slot()) is None
-
-
-def test_first_seen_time_of_removed_lock_does_not_apply_to_next_lock(make):
-    slots, locks, clock = set_up_locks(make, lock_annotations(make, timeout="5m"))
-    locks.record_first_seen(slots.slot())
-    slots.annotations = {
-        key: value for key, value in slots.annotations.items() if key == names.ANNOTATION_LOCK_FIRST_SEEN
-    }
-    clock.advance(DAY)
-    assert locks.record_first_seen(slots.slot()).metadata.annotations == {}
-    slots.annotations = lock_annotations(make, timeout="5m")
-    locks.record_first_seen(slots.slot())
-    assert (locks.conflict(slots.slot()).until - clock.now()).total_seconds() == WINDOW
-
-
-@pytest.mark.parametrize("first_seen", ["", "soon", "2999-01-01T00:00:00Z", "x y", "2031-01-01T00:00:00Z 00000000"])
-def test_invalid_first_seen_annotation_is_rewritten(make, first_seen):
-    slots, locks, clock = set_up_locks(
-        make, lock_annotations(make, timeout="5m", **{names.ANNOTATION_LOCK_FIRST_SEEN: first_seen})
-    )
-    locks.record_first_seen(slots.slot())
-    assert (locks.conflict(slots.slot()).until - clock.now()).total_seconds() == WINDOW
-    assert slots.writes == 1
-
-
-@pytest.mark.parametrize(
-    "annotations", [{}, {"owner": "you/4", "lease": f"{OUR_LEASE_UID}/you/4", "timeout": "5m"}, {"taken": -5}]
-)
-def test_first_seen_is_not_written_for_valid_own_or_absent_lock(make, annotations):
-    slots, locks, _ = set_up_locks(make, lock_annotations(make, **annotations) if annotations else {})
-    locks.record_first_seen(slots.slot())
-    assert slots.writes == 0
 
 
 def test_lock_error_names_owner_expiry_and_malformed_annotation(make):
@@ -357,7 +309,7 @@ class TestUnlock:
 
     def test_stale_lock_without_owner_is_cleared_after_window(self, make):
         slots, locks, clock = set_up_locks(make, lock_annotations(make, owner=None))
-        locks.record_first_seen(slots.slot())
+        locks.conflict(slots.slot())
         assert not locks.clear_stale(slots.slot())
         clock.advance(WINDOW)
         assert locks.clear_stale(slots.slot())
