@@ -115,9 +115,6 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     """
     slot = snapshot.slot
     record = ProbeRecord.read(slot)
-    # `power_status` keeps the device's latest answer in memory, for the slot's `Power` condition. After a restart,
-    # recover that answer from the last lifecycle Job, unless a probe has started since that Job ended.
-    deps.power_status.catch_up(snapshot, record.started_at)
     probe_jobs = deps.cached.jobs.by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")
     job = next(iter(probe_jobs), None)
     if job is None or (job.uid == record.job_uid and _has_transcript(job)):

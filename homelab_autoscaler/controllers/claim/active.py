@@ -173,7 +173,7 @@ def _describe_missed_deadline(snapshot: SlotSnapshot, claim: NodeClaim) -> Failu
         ):
             message += f": {entry.message}"
     if is_condition_true(claim, ClaimCondition.JOB_LOST):
-        message += f"; Job {claim.status.job_name} was killed or was deleted before the operator saw its result"
+        message += f"; Job {claim.status.job_name} was killed or suspended"
     deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None
     if deletion_message:
         message += f": {deletion_message}"

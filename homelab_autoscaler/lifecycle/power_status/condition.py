@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import threading
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -44,12 +43,11 @@ def unanswered_wake(slot: Node, claim: NodeClaim | None) -> str:
 
 
 class PowerConditionTracker:
-    """Keeps the latest answer of each slot's power device for the next status write. Thread-safe."""
+    """Keeps the latest answer of each slot's power device for the next status write."""
 
     def __init__(self, client: Client, pods: JobPodInspector) -> None:
         self._client = client
         self._pods = pods
-        self._lock = threading.Lock()
         # Both are keyed by the slot's (namespace, name).
         self._conditions: dict[tuple[str, str], Condition] = {}
         self._recorded_job_uids: dict[tuple[str, str], str] = {}
@@ -61,25 +59,6 @@ class PowerConditionTracker:
             self.record(snapshot, job)
             self._recorded_job_uids[snapshot.key] = job.uid
 
-    def catch_up(self, snapshot: SlotSnapshot, since: datetime | None) -> None:
-        """After a restart, record the slot's latest Job, which the previous process may not have reported.
-
-        Args:
-            snapshot: The snapshot of a slot with no operation in progress.
-            since: When the latest probe started, or None. Jobs that had ended by then are ignored as outdated.
-        """
-        if snapshot.key in self._recorded_job_uids or snapshot.slot.spec.power is None:
-            return
-        latest_job: Job | None = None
-        latest_end = since
-        for job in snapshot.jobs:
-            ended_at = job_ended_at(job) if job.finished else None
-            if ended_at is not None and (latest_end is None or ended_at > latest_end):
-                latest_job, latest_end = job, ended_at
-        if latest_job is not None:
-            self.record_once(snapshot, latest_job)
-        self._recorded_job_uids.setdefault(snapshot.key, "")  # Catch up only once, even if there was no Job.
-
     def check_pending_probe(self, snapshot: SlotSnapshot, job: Job) -> datetime | None:
         """If an unfinished probe Job cannot start, record the reason. Return when to check again, or None."""
         problem, check_at = self._pods.check_start_problem(job, snapshot.now)
@@ -87,8 +66,7 @@ class PowerConditionTracker:
             not_started = new_condition(
                 SlotCondition.POWER, None, "NotQueried", f"Job {job.name} cannot start: {problem}"
             )
-            with self._lock:
-                self._conditions[snapshot.key] = not_started
+            self._conditions[snapshot.key] = not_started
         return check_at
 
     def no_answer_reason(self, job: Job) -> str:
@@ -114,10 +92,9 @@ class PowerConditionTracker:
         else:
             status = result.reported_power is PowerAction.ON
             reason = "DeviceReportsOn" if status else "DeviceReportsOff"
-        with self._lock:
-            self._conditions[snapshot.key] = new_condition(
-                SlotCondition.POWER, status, reason, f"Job {job.name}: {message}"
-            )
+        self._conditions[snapshot.key] = new_condition(
+            SlotCondition.POWER, status, reason, f"Job {job.name}: {message}"
+        )
         return result
 
     def _record_meters(self, snapshot: SlotSnapshot, job: Job, driver_exit: DriverExit) -> None:
@@ -136,8 +113,7 @@ class PowerConditionTracker:
         """
         if snapshot.slot.spec.power is None:
             return None
-        with self._lock:
-            latest = self._conditions.get(snapshot.key)
+        latest = self._conditions.get(snapshot.key)
         if latest is not None or any(entry.type == SlotCondition.POWER for entry in snapshot.slot.status.conditions):
             return latest
         return new_condition(SlotCondition.POWER, None, "NotQueried", "The power device has not been queried yet.")

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.core import Job
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.status import is_condition_true
@@ -28,13 +27,14 @@ from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
-from homelab_autoscaler.runtime import get_or_none, patch_metadata
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.boot_record import cancel_startup
-from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 if TYPE_CHECKING:
+    from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
@@ -124,7 +124,7 @@ def _run_readiness_gate(
     """Check the gate. `job` has finished, or is None if it is gone."""
     start = _gate_start(snapshot, claim, job)
     if job is None:
-        return readiness.check(deps, snapshot, _report_missing_job(deps, snapshot, claim), group, start)
+        return readiness.check(deps, snapshot, claim, group, start)
     deps.power_status.record_once(snapshot, job)
     if _has_found_unseen_boot(deps, snapshot, job):
         boot = replace(snapshot.boot, id="", since=snapshot.now.replace(microsecond=0), manual=True)
@@ -159,33 +159,12 @@ def _driver_exit(deps: Dependencies, job: Job) -> DriverExit | None:
     return deps.pods.driver_exit(job)
 
 
-def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """Report that the startup Job has disappeared, and return the updated claim.
-
-    This neither fails the claim nor sends a second power command. A Job that may have reached its TTL is not reported,
-    because Kubernetes deletes it then. If that Job had failed, the claim would have failed too.
-    """
-    name = claim.status.job_name
-    requested_at = claim.status.power_requested_at
-    already_reported = claim.condition(ClaimCondition.JOB_LOST) is not None
-    job_ttl = timedelta(seconds=snapshot.slot.spec.startup_job_ttl)
-    is_past_ttl = requested_at is not None and snapshot.now >= requested_at + job_ttl
-    if already_reported or is_past_ttl or _needs_no_more_packets(snapshot):
-        return claim
-    job = get_or_none(deps.client, Job, name, snapshot.slot.namespace)
-    if job is not None and job_slot_name(job) == snapshot.slot.name:
-        return claim  # The cache is stale.
-    message = f"Job {name} was deleted before the operator saw its result"
-    deps.recorder.event(claim, "Warning", events.JOB_DELETED, message)
-    return deps.claim_status.set_conditions(claim, job_lost_condition(events.JOB_DELETED, message))
-
-
 def _stop_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
     """Delete a Wake-on-LAN Job whose machine is already usable. Return whether it was deleted.
 
     The sender cannot always see the machine, for example at a new address. No shutdown begins until its pod is gone.
     """
-    if not _needs_no_more_packets(snapshot):
+    if not uses_wake_on_lan(snapshot.slot) or not snapshot.is_usable or snapshot.command.may_take_effect:
         return False
     awaits_return = f'"{SHUTTING_DOWN}"' in template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")
     if not (awaits_return or snapshot.slot.spec.probe) and not _is_only_sending(deps, snapshot, job):
@@ -198,10 +177,6 @@ def _is_only_sending(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bo
     """Return whether the Job only sends packets: its command has begun, and no `after` container follows."""
     power = snapshot.slot.spec.power
     return not (power and power.startup and power.startup.after) and deps.pods.has_command_begun(job)
-
-
-def _needs_no_more_packets(snapshot: SlotSnapshot) -> bool:
-    return uses_wake_on_lan(snapshot.slot) and snapshot.is_usable and not snapshot.command.may_take_effect
 
 
 def job_lost_condition(reason: str, message: str) -> Condition:

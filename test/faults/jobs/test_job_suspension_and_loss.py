@@ -101,15 +101,13 @@ def test_lost_startup_job_neither_fails_claim_nor_reruns(cluster, interfere):
     interfere(cluster)
     cluster.restart()
     cluster.run(2)
-    reason = "JobDeleted" if interfere is delete_jobs else "JobSuspended"
-    assert cluster.condition(cluster.refetch(claim), "JobLost").reason == reason
-    assert reason in cluster.reasons(claim.name)
+    assert ("JobSuspended" in cluster.reasons(claim.name)) is (interfere is suspend_jobs)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.commands() == ["on"]
 
 
 @pytest.mark.exhaustive
-def test_startup_job_that_failed_and_vanished_is_reported_immediately(cluster):
+def test_startup_job_that_failed_and_vanished_fails_the_claim_at_its_deadline(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", commands_sent=0, seconds=5.0, code=1)
     claim = cluster.create_claim()
@@ -118,12 +116,9 @@ def test_startup_job_that_failed_and_vanished_is_reported_immediately(cluster):
     cluster.run(10)
     delete_jobs(cluster)
     cluster.start()
-    cluster.run(2)
-    assert "JobDeleted" in cluster.reasons(claim.name)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     found = cluster.refetch(claim)
     assert found.status.reason == "DeadlineExceeded"
-    assert "was deleted before the operator saw its result" in found.status.message
 
 
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
