@@ -116,7 +116,7 @@ def setup(manager: Manager, deps: ControllerDependencies, reconciler: JobMonitor
         .watches(NodeClaim, only_tracked(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, only_tracked(mappers.slots_of_node), in_informer_thread=True)
         .watches(Job, only_tracked(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
-        .watches(NodeReclaim, only_tracked(mappers.slot_of_reclaim), namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, only_tracked(mappers.slot), namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers, rate_limiter=ExponentialLimiter(MIN_RETRY_DELAY, MAX_RETRY_DELAY))
         .complete(ErrorReporter(deps, reconciler))
     )

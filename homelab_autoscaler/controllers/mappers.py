@@ -52,9 +52,9 @@ class EventMappers:
     def __init__(self, cached: CachedObjects) -> None:
         self._cached = cached
 
-    def slot(self, slot: Node) -> list[Request]:
-        """Map a slot to itself."""
-        return [Request(slot.namespace, slot.name)]
+    def slot(self, obj: Node | NodeReclaim) -> list[Request]:
+        """Map a slot to itself, or a NodeReclaim to its slot, which has the same name."""
+        return [Request(obj.namespace, obj.name)]
 
     def conflicting_slots(self, slot: Node) -> list[Request]:
         """Map a slot to the slots with the same node name or power device, which is a configuration error."""
@@ -98,10 +98,6 @@ class EventMappers:
         probed = [Request(*key.split("/")) for key in keys]  # A key is `<namespace>/<name>`.
         return probed or self.slot_of_job(job)
 
-    def slot_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:
-        """Map a NodeReclaim to its slot, which has the same name."""
-        return [Request(reclaim.namespace, reclaim.name)]
-
     def slot_of_schedule(self, machine: ScheduledMachine) -> list[Request]:
         """Map a ScheduledMachine to its slot, if it has one."""
         return [Request(machine.namespace, machine.spec.slot_ref.name)] if machine.spec.slot_ref else []
@@ -111,8 +107,8 @@ class EventMappers:
         slots = self._cached.slots_of_pool(group.namespace, group.name)
         return [Request(slot.namespace, slot.name) for slot in slots]
 
-    def claims_of_slot(self, slot: Node) -> list[Request]:
-        """Map a slot to its claims."""
+    def claims_of_slot(self, slot: Node | NodeReclaim) -> list[Request]:
+        """Map a slot or its NodeReclaim to the slot's claims."""
         return self._claims_of([Request(slot.namespace, slot.name)])
 
     def claims_of_node(self, node: CoreNode) -> list[Request]:
@@ -122,10 +118,6 @@ class EventMappers:
     def claims_of_job(self, job: Job) -> list[Request]:
         """Map a lifecycle Job to the claims of its slot."""
         return self._claims_of(self.slot_of_job(job))
-
-    def claims_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:
-        """Map a NodeReclaim to the claims of its slot."""
-        return self._claims_of([Request(reclaim.namespace, reclaim.name)])
 
     def claims_of_group(self, group: Group) -> list[Request]:
         """Map a Group to the claims of its slots."""
@@ -161,8 +153,8 @@ class EventMappers:
         slot = self._cached.slots.get(machine.spec.slot_ref.name, machine.namespace)
         return self.nodes_of_slot(slot) if slot else []
 
-    def schedules_of_slot(self, slot: Node) -> list[Request]:
-        """Map a slot to the ScheduledMachines that name it."""
+    def schedules_of_slot(self, slot: Node | NodeReclaim) -> list[Request]:
+        """Map a slot or its NodeReclaim to the ScheduledMachines that name the slot."""
         return self._schedules_of([Request(slot.namespace, slot.name)])
 
     def schedules_of_group(self, group: Group) -> list[Request]:
@@ -190,10 +182,6 @@ class EventMappers:
     def schedules_of_job(self, job: Job) -> list[Request]:
         """Map a lifecycle Job to the ScheduledMachines of its slot."""
         return self._schedules_of(self.slot_of_job(job))
-
-    def schedules_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:
-        """Map a NodeReclaim to the ScheduledMachines of its slot."""
-        return self._schedules_of(self.slot_of_reclaim(reclaim))
 
     def _schedules_of(self, slots: list[Request]) -> list[Request]:
         return [

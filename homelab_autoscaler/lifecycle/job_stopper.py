@@ -6,7 +6,6 @@ been sent. See docs/design/crash-safety.md.
 
 from __future__ import annotations
 
-import threading
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -32,13 +31,12 @@ class JobStopper:
         self._jobs = jobs
         self._pods = pods
         self._stopped: dict[tuple[str, str], StoppedJob] = {}
-        self._lock = threading.Lock()
 
     def stop(self, snapshot: SlotSnapshot, job: Job) -> None:
         """Delete the Job and its pod, and collect the evidence of whether it ran."""
         self._pods.observe(job)
-        with self._lock:  # Before the delete, so that no other controller treats the Job as lost.
-            self._stopped[snapshot.key] = StoppedJob(job, snapshot.now)
+        # Before the delete, so that no other controller treats the Job as lost.
+        self._stopped[snapshot.key] = StoppedJob(job, snapshot.now)
         try:
             self._jobs.delete(job)
         except Exception:
@@ -49,10 +47,8 @@ class JobStopper:
 
     def stopped_job(self, snapshot: SlotSnapshot) -> StoppedJob | None:
         """Return the slot's stopped Job whose outcome has not been handled yet, or None."""
-        with self._lock:
-            return self._stopped.get(snapshot.key)
+        return self._stopped.get(snapshot.key)
 
     def forget(self, snapshot: SlotSnapshot) -> None:
         """Mark the outcome of the slot's stopped Job as handled."""
-        with self._lock:
-            self._stopped.pop(snapshot.key, None)
+        self._stopped.pop(snapshot.key, None)

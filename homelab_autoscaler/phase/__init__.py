@@ -37,7 +37,6 @@ from homelab_autoscaler.phase.input import (
     Operation,
     find_owning_claim,
     has_duplicate_claims,
-    owning_claim_input,
     superseded_claims,
 )
 from homelab_autoscaler.phase.usable import (
@@ -88,7 +87,6 @@ __all__ = [
     "next_event",
     "next_history_expiry",
     "observed_power",
-    "owning_claim_input",
     "record_display_status",
     "record_health",
     "record_phase",

@@ -163,9 +163,3 @@ def superseded_claims(claims: Iterable[NodeClaim]) -> list[NodeClaim]:
 def has_duplicate_claims(claims: Iterable[NodeClaim]) -> bool:
     """Return whether more than one of a slot's claims is active."""
     return sum(claim.active for claim in claims) > 1
-
-
-def owning_claim_input(claims: Iterable[NodeClaim]) -> ClaimInput | None:
-    """Return the owning claim as input for the decision table, or None if there are no claims."""
-    owning_claim = find_owning_claim(claims)
-    return ClaimInput.from_claim(owning_claim) if owning_claim else None

@@ -72,7 +72,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(Node, mappers.claims_of_slot, namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, mappers.claims_of_node, in_informer_thread=True)
         .watches(Job, mappers.claims_of_job, namespace=namespace, in_informer_thread=True)
-        .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.claims_of_slot, namespace=namespace, in_informer_thread=True)
         .watches(Group, mappers.claims_of_group, predicate=freeze_or_power_cut_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(ErrorReporter(deps, ClaimReconciler(deps), find_slot))

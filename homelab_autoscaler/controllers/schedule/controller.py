@@ -307,7 +307,7 @@ def setup(
         .watches(NodeClaim, mappers.schedules_of_claim, namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, mappers.schedules_of_node, in_informer_thread=True)
         .watches(Job, mappers.schedules_of_job, namespace=namespace, in_informer_thread=True)
-        .watches(NodeReclaim, mappers.schedules_of_reclaim, namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.schedules_of_slot, namespace=namespace, in_informer_thread=True)
         .watches(Group, mappers.schedules_of_group, predicate=freeze_or_power_cut_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(reconciler)

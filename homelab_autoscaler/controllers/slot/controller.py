@@ -166,7 +166,7 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .watches(NodeClaim, mappers.with_related(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, mappers.slots_of_node, in_informer_thread=True)
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
-        .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.slot, namespace=namespace, in_informer_thread=True)
         .watches(
             ScheduledMachine, mappers.with_related(mappers.slot_of_schedule), namespace=deps.options.schedule_namespace
         )

@@ -163,12 +163,8 @@ class JobPodInspector:
         with self._lock:
             return self._observations.get(job.uid, _JobObservation()).problem
 
-    def observe(self, job: Job) -> None:
-        """Record the current state of the Job's pods, so that it is still known after they are deleted."""
-        self._observe(job)
-
-    def _observe(self, job: Job) -> _JobObservation:
-        """Record the state of the Job's pods and return a copy, which other threads cannot change or evict."""
+    def observe(self, job: Job) -> _JobObservation:
+        """Record the state of the Job's pods, so that it outlives them. Return a copy that no other thread changes."""
         pods = self._list_pods(job)
         node_ready = {name: self._is_node_ready(name) for name in {pod.spec.node_name for pod in pods} if name}
         with self._lock:
@@ -199,7 +195,7 @@ class JobPodInspector:
 
         Call again while the result is UNDETERMINED, which lasts at most until `pod_timeout` after `ended_at`.
         """
-        status = self._classify(job, self._observe(job))
+        status = self._classify(job, self.observe(job))
         if status is RunStatus.UNDETERMINED and now >= ended_at + self.pod_timeout:
             return RunStatus.MAY_HAVE_RUN
         return status
@@ -237,7 +233,7 @@ class JobPodInspector:
         """Return how a finished Job's power driver exited. None for a script, or if its pod was never seen."""
         if not runs_power_driver(job):
             return None
-        results = [pod.driver_exit for pod in self._observe(job).pods.values()]
+        results = [pod.driver_exit for pod in self.observe(job).pods.values()]
         return next((result for result in results if result is not None), None)
 
     def exited_with(self, job: Job, code: ExitCode) -> bool:
@@ -248,7 +244,7 @@ class JobPodInspector:
 
     def was_killed(self, job: Job, *, timed_out: bool) -> bool:
         """Return whether a failed or overdue Job was lost or killed, so that it has no result of its own."""
-        observation = self._observe(job)
+        observation = self.observe(job)
         pods = observation.pods.values()
         if any(pod.failed_by_itself for pod in pods) or (pods and not any(pod.may_have_sent_command for pod in pods)):
             return False

@@ -34,11 +34,6 @@ _NO_LEASE: Final = ""
 """The version of a Lease that does not exist."""
 
 
-_PRUNE_THRESHOLD: Final = 1024
-_PRUNE_AFTER_SECONDS: Final = 3600.0
-"""Once more than `_PRUNE_THRESHOLD` Nodes are tracked, those not read for this long are dropped."""
-
-
 @dataclass(slots=True)
 class _LeaseHistory:
     """What has been observed about the Lease of a Node that is not Ready. Times are monotonic seconds.
@@ -118,7 +113,6 @@ class HeartbeatTracker:
         with self._lock:
             history = self._history.get(name)
             if history is None:
-                self._prune(now)
                 self._history[name] = _LeaseHistory(
                     version, unchanged_since=now, renewal_seen=False, node_unknown=node_unknown, read_at=now
                 )
@@ -141,15 +135,6 @@ class HeartbeatTracker:
             if requested_at - history.unchanged_since >= self._heartbeat_timeout:
                 return Heartbeat.STOPPED
             return Heartbeat.ALIVE if history.renewal_seen else result_from_node
-
-    def _prune(self, now: float) -> None:
-        """Drop Nodes that have not been read for a long time, because no slot refers to them any more."""
-        if len(self._history) > _PRUNE_THRESHOLD:
-            self._history = {
-                name: history
-                for name, history in self._history.items()
-                if now - history.read_at <= _PRUNE_AFTER_SECONDS
-            }
 
     def last_renewal(self, name: str) -> datetime | None:
         """Return when a Node's Lease was last renewed, by the machine's clock. None if the Lease cannot be read."""

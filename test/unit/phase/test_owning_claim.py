@@ -12,7 +12,6 @@ from homelab_autoscaler.phase import (
     ClaimInput,
     find_owning_claim,
     has_duplicate_claims,
-    owning_claim_input,
     superseded_claims,
 )
 
@@ -56,7 +55,6 @@ def claim(uid, phase="pending", *, age=0, deleting=False, committed=False):
 def test_owning_claim_is_newest_active_then_deleting_then_ended(claims, owner):
     found = find_owning_claim(claims)
     assert (found.uid if found else None) == owner
-    assert owning_claim_input(claims) == (ClaimInput.from_claim(found) if found else None)
 
 
 def test_other_active_claims_are_extra_but_ended_claims_are_not():

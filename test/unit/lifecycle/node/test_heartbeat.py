@@ -176,22 +176,6 @@ def test_lower_resource_version_does_not_keep_kubelet_alive_forever(make, heartb
     assert heartbeat.read(node) is Heartbeat.STOPPED
 
 
-def test_observations_of_unused_nodes_are_evicted(make, clock):
-    class AnyLeaseClient:
-        def get(self, kind, name, namespace):
-            return Lease.from_json({"metadata": {"name": name, "uid": "u", "resourceVersion": "1"}})
-
-    heartbeat = HeartbeatTracker(AnyLeaseClient(), clock, 40)
-    for number in range(5000):
-        heartbeat.read(
-            make.node("False").model_copy(
-                update={"metadata": make.node("False").metadata.model_copy(update={"name": f"n{number}"})}
-            )
-        )
-        clock.step(60)
-    assert len(heartbeat._history) <= 1025
-
-
 def test_forbidden_lease_gives_no_result_and_other_errors_are_raised(make, heartbeat, leases):
     leases.error = ForbiddenError("forbidden", status=403)
     assert heartbeat.read(make.node("False")) is Heartbeat.UNKNOWN
