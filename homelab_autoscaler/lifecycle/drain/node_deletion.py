@@ -1,7 +1,7 @@
 """Deletes the Kubernetes Node of a machine that is confirmed off.
 
-The deletion waits for attached volumes, which refer to the Node, and is retried if the API server denies it. Both waits
-time out, so they never block the caller forever. An event reports anything that is left behind.
+The deletion waits for attached volumes, which refer to the Node. That wait times out. An event reports anything that is
+left behind.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.memory import remember_node
-from homelab_autoscaler.phase import describe_finalizers
 from homelab_autoscaler.runtime import ApiError
 
 if TYPE_CHECKING:
@@ -59,8 +58,8 @@ class NodeDeleter:
 
         Args:
             snapshot: The slot's snapshot. The machine is confirmed off.
-            off_since: When the machine went off. The wait for volumes and the retries of a denied deletion both end
-                `node_detach_wait` seconds later. If None, there is no wait and no retry.
+            off_since: When the machine went off. The wait for volumes ends `node_detach_wait` seconds later. If None,
+                there is no wait.
 
         Returns:
             When to requeue, or None if there is nothing more to wait for. The Node may still exist.
@@ -69,38 +68,29 @@ class NodeDeleter:
             ConflictError: The Node changed since it was read. The machine may be running again.
         """
         node = snapshot.node
-        if node is None or node.deleting:
-            return None  # A terminating Node is only waiting for other controllers' finalizers.
-        if not self.retention.may_delete(snapshot, node):
+        if node is None or node.deleting or not self.retention.may_delete(snapshot, node):
             return None
         deadline = snapshot.now if off_since is None else off_since + timedelta(seconds=self._settings.node_detach_wait)
-        attached_volumes = self._volumes.attached(node)
-        requeue_at = min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval))
-        if attached_volumes:
-            details = f"volumes are still attached to node {node.name}: {', '.join(attached_volumes)}"
-            if snapshot.now < deadline:
-                message = f"{details}. Keeping the Node object until they detach, at most until {format_time(deadline)}"
-                self._recorder.event(snapshot.slot, "Warning", events.VOLUMES_ATTACHED, message)
-                return requeue_at
-            self._recorder.event(
-                snapshot.slot, "Warning", events.VOLUMES_ATTACHED, f"{details}. Deleting the Node object anyway"
+        if attached := self._volumes.attached(node):
+            message = (
+                f"volumes are still attached to node {node.name}: {', '.join(attached)}. The Node object is deleted "
+                f"when they detach, or at {format_time(deadline)}"
             )
+            self._recorder.event(snapshot.slot, "Warning", events.VOLUMES_ATTACHED, message)
+            if snapshot.now < deadline:
+                return min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval))
+        self.try_delete(snapshot, node)
+        return None
+
+    def try_delete(self, snapshot: SlotSnapshot, node: CoreNode) -> bool:
+        """Remember and delete the Node. Return False if that is denied, in which case the kubelet reuses the Node."""
         try:
             remember_node(self._client, self._recorder, snapshot)
             self._nodes.delete(node)
         except ApiError as error:
-            if not error.refused:  # Not a denial that lasts, such as missing RBAC permissions.
+            if not error.refused:
                 raise
-            will_retry = snapshot.now < deadline
-            next_step = (
-                f"Retrying until {format_time(deadline)}"
-                if will_retry
-                else f"To delete it manually, run `kubectl delete node {node.name}`"
-            )
-            message = f"cannot delete node {node.name} after its machine was powered off: {error.message}. {next_step}"
+            message = f"cannot delete node {node.name}: {error.message}. Run `kubectl delete node {node.name}`"
             self._recorder.event(snapshot.slot, "Warning", events.NODE_DELETION_DENIED, message)
-            return requeue_at if will_retry else None
-        if node.metadata.finalizers:
-            message = f"node {node.name} is being deleted because its machine is off: {describe_finalizers(node)}"
-            self._recorder.event(snapshot.slot, "Normal", events.NODE_BEING_DELETED, message)
-        return None
+            return False
+        return True

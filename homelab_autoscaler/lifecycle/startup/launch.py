@@ -18,16 +18,15 @@ from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
-from homelab_autoscaler.lifecycle.node.memory import remember_node
 from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.operation.unsuspend import job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import must_keep_relay_on
-from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
+from homelab_autoscaler.phase import Operation, describe_deletion
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime import ApiError, patch_metadata, reread
+from homelab_autoscaler.runtime import patch_metadata, reread
 from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
@@ -51,20 +50,13 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
     """Wait while the previous boot's Node is being deleted.
 
     A kubelet that booted now would reuse that Node and would not register again once it is gone. The machine would then
-    be on but invisible. Finalizers make a deletion slow, so a stale Node that has any is deleted here, before the slot
-    is locked. `delete_stale_node` handles a Node without finalizers.
+    be on but invisible.
     """
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
-    if node is None:
-        return
-    if node.deleting:
+    if node is not None and node.deleting:
         message = f"waiting to power on machine {snapshot.slot.name}, because {describe_deletion(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
         raise RequeueError(None, conditions.node_deletion_pending(message))  # Wait for a watch event.
-    if node.metadata.finalizers and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
-        message = f"node {node.name} from an earlier boot is being deleted: {describe_finalizers(node)}"
-        deps.recorder.event(snapshot.slot, "Normal", events.NODE_BEING_DELETED, message)
-        raise RequeueError(deps.after_requeue_delay(snapshot.now))
 
 
 def check_job_is_allowed(ctx: TransitionContext) -> None:
@@ -97,7 +89,7 @@ def add_claim_finalizer(ctx: TransitionContext) -> None:
 def delete_stale_node(ctx: TransitionContext) -> None:
     """Delete the previous boot's Node, unless it has to be kept."""
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
-    if node is not None and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
+    if node is not None and _is_stale_node(deps, snapshot, node) and deps.node_deleter.try_delete(snapshot, node):
         message = f"the operator deleted node {node.name}, which was left over from an earlier boot"
         deps.recorder.event(snapshot.slot, "Normal", events.STALE_NODE_DELETED, message)
 
@@ -173,9 +165,10 @@ def power_requested_message(job_name: str, slot_name: str) -> str:
 def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
     """Return whether the Node is left over from an earlier boot and the operator may delete it.
 
-    The heartbeat must have stopped, because a running kubelet does not register again.
+    The heartbeat must have stopped, because a running kubelet does not register again. A finalizer would delay
+    the boot.
     """
-    if snapshot.power is PowerState.ON or _may_keep_running(snapshot):
+    if snapshot.power is PowerState.ON or node.metadata.finalizers or _may_keep_running(snapshot):
         return False
     standalone = (slot for slot in deps.cached.slots.list() if slot.spec.probe)
     if any(node.name in deps.operator.mounts.nodes(slot) for slot in standalone):
@@ -196,17 +189,3 @@ def _may_keep_running(snapshot: SlotSnapshot) -> bool:
     is_retry = claim is not None and not claim.is_applied and (claim.replaced_uid or source_of(claim) in FROM_USERS)
     # A wake packet resumes a suspended kubelet. With an owner or a check, a failed startup may not lead to a reboot.
     return bool(is_retry) or uses_wake_on_lan(slot) or snapshot.has_owner or slot.spec.activity_check is not None
-
-
-def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
-    """Delete the Node. Return False if that is denied, in which case the kubelet reuses it."""
-    try:
-        remember_node(deps.client, deps.recorder, snapshot)
-        deps.node_writer.delete(node)
-    except ApiError as error:
-        if not error.refused:
-            raise
-        message = f"cannot delete node {node.name} from an earlier boot, so the kubelet will reuse it: {error.message}"
-        deps.recorder.event(snapshot.slot, "Warning", events.NODE_DELETION_DENIED, message)
-        return False
-    return True

@@ -70,8 +70,7 @@ def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer
 
 
 @pytest.mark.slow
-def test_blocked_deletion_of_stale_node_is_reported_as_waiting(cluster):
-    """After a power loss, the Node object stays until the next startup deletes it."""
+def test_stale_node_with_a_finalizer_is_reused(cluster):
     cluster.add_machine()
     first = cluster.claim_and_wait_until_ready()
     set_node_finalizers(cluster, FOREIGN_FINALIZER)
@@ -79,12 +78,8 @@ def test_blocked_deletion_of_stale_node_is_reported_as_waiting(cluster):
     cluster.until("ended", lambda: cluster.phase(first) == "failed", within=3600)
     cluster.run(300)
     second = cluster.create_claim()
-    cluster.until("node is terminating", lambda: cluster.node().deleting, within=120)
-    assert any(entry.reason == "NodeBeingDeleted" and FOREIGN_FINALIZER in entry.message for entry in cluster.reported)
-    assert "StaleNodeDeleted" not in cluster.reasons()
-    set_node_finalizers(cluster)
     cluster.until("ready", lambda: cluster.phase(second) == "ready", within=300)
-    assert cluster.commands()[-1] == "on"
+    assert not cluster.node().deleting
 
 
 @pytest.mark.parametrize("node_outcome", ["is replaced", "stays"])

@@ -91,10 +91,10 @@ def test_power_off_and_node_deletion_report_attached_volume_and_time_out(cluster
     cluster.run(370)
     assert cluster.node() is not None, "a VolumeAttachment still refers to the Node"
     assert cluster.phase(claim) == "completed"
-    assert "Keeping the Node object until they detach" in volume_events(cluster)[-1]
+    assert "The Node object is deleted when they detach" in volume_events(cluster)[-1]
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=60)
     assert cluster.node() is None
-    assert "Deleting the Node object anyway" in volume_events(cluster)[-1]
+    assert "pvc-1" in volume_events(cluster)[-1]
     assert cluster.commands() == ["on", "off"]
 
 
@@ -118,7 +118,7 @@ def test_node_deletion_waits_for_volumes_of_unclaimed_machine(cluster):
     cluster.run(300)
     assert cluster.node() is not None
     cluster.until("the node object goes", lambda: cluster.node() is None, within=200)
-    assert "Deleting the Node object anyway" in volume_events(cluster)[-1]
+    assert "pvc-1" in volume_events(cluster)[-1]
 
 
 @pytest.mark.slow
