@@ -10,7 +10,7 @@ import structlog
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
 from homelab_autoscaler import phase
-from homelab_autoscaler.claim.deadlines import stuck_timeout
+from homelab_autoscaler.claim.deadlines import is_past_deadline, stuck_timeout
 from homelab_autoscaler.controllers.slot.owner import leave_to_owner
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import publish_if_changed
@@ -33,7 +33,6 @@ from homelab_autoscaler.lifecycle.rules.pause import (
     unusable_node_wait,
 )
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
-from homelab_autoscaler.lifecycle.startup import already_on
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
 from homelab_autoscaler.phase import MachineState, Operation, next_event
@@ -110,7 +109,7 @@ def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapsh
         return StepResult(monitor=job.finished)
     if not snapshot.shutdown_progress.in_progress or not was_unsuspended_by_operator(job):
         return CONTINUE  # There is no shutdown to end, or `lifecycle/tampering.py` handles the Job.
-    end_if_finished(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, job))
+    end_if_finished(deps, snapshot, shutdown_monitor.check_job(deps, snapshot, job))
     return stop_and_requeue(deps, snapshot)
 
 
@@ -132,7 +131,7 @@ def _record_finished_startup(
     if read_lock(uncached_slot) != read_lock(snapshot.slot):
         # The cache is stale. The lock could already belong to the next shutdown.
         return stop_and_requeue(deps, snapshot)
-    end_if_finished(deps, snapshot, startup_monitor.check_finished_job(deps, snapshot, claim, job))
+    end_if_finished(deps, snapshot, startup_monitor.check_job(deps, snapshot, claim, job))
     return stop_and_requeue(deps, snapshot)
 
 
@@ -158,7 +157,7 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     """If an operation is in progress, have it monitored, report what it waits for and skip the remaining steps."""
     if not needs_monitor(snapshot):
         return CONTINUE
-    result = StepResult(requeue_at=rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
+    result = StepResult(stop=True, monitor=True)
     if snapshot.unfinished_jobs() and (deadline := earlier_boot_deadline(snapshot, deps.settings)):
         result |= StepResult(deadline, (conditions.earlier_startup_running(),))
     result |= _report_already_on_wait(deps, snapshot)
@@ -166,6 +165,8 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
         result |= StepResult(conditions=(conditions.node_unusable(snapshot.node, problem),))
     if (pause_end := cordon_pause_end(snapshot)) is not None:
         result |= StepResult(pause_end, (conditions.startup_paused(snapshot.node_name),))
+    if snapshot.live_claim and is_past_deadline(snapshot.live_claim, snapshot.now) and snapshot.is_running:
+        result = StepResult(conditions=(conditions.startup_overdue(snapshot),)) | result
     result |= _fail_stuck_startup(deps, snapshot)
     return result | _report_blocked_jobs(deps, snapshot)
 
@@ -270,24 +271,14 @@ def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, j
 
 
 def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Report the wait of a pending claim whose machine is already on.
-
-    An earlier power-off command may still take effect even though its Job is gone. The claim waits to rule that out.
-    Then it waits while another operation holds the slot lock.
-    """
+    """Report that a pending claim whose machine is on waits for an earlier power-off command, or for the lock."""
     claim = snapshot.owning_claim
-    # A committed claim has the operator's finalizer, so it is already past both waits.
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
-    if claim.replaced_uid and snapshot.shutdown_progress.in_progress:
-        return CONTINUE  # The drain that it takes back is only now being aborted.
-    until = already_on.shutdown_possible_until(deps.settings, snapshot, claim)
-    if until is not None:
-        if snapshot.unfinished_jobs():
-            return CONTINUE  # The claim waits for that Job first. The condition is only about Jobs that may be gone.
-        return StepResult(requeue_at=until, conditions=(conditions.earlier_shutdown_possible(until),))
+    if until := snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, deps.settings):
+        return StepResult(until, (conditions.earlier_shutdown_possible(until),))
     conflict = deps.locks.conflict(snapshot.slot)
-    return StepResult(requeue_at=conflict.until, conditions=(conditions.locked(conflict),)) if conflict else CONTINUE
+    return StepResult(conflict.until, (conditions.locked(conflict),)) if conflict else CONTINUE
 
 
 def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

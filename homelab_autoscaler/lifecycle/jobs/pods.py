@@ -30,7 +30,7 @@ from homelab_autoscaler.lifecycle.jobs.pod_problems import (
 from homelab_autoscaler.lifecycle.jobs.spec import BEFORE_CONTAINER
 from homelab_autoscaler.power.request import CHECK_CONTAINER, CONTAINER
 from homelab_autoscaler.power.result import NOTHING_SENT_CODES, ExitCode, OnOrOff, PowerResult
-from homelab_autoscaler.runtime import ConflictError, NotFoundError, get_or_none, reread
+from homelab_autoscaler.runtime import get_or_none
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 
 if TYPE_CHECKING:
@@ -110,41 +110,6 @@ class JobPodInspector:
         self._observations: dict[str, _JobObservation] = {}
         self._lock = threading.Lock()
 
-    def missing_pod_check_at(self, job: Job, now: datetime) -> datetime | None:
-        """Return when to check why an unsuspended Job has no pod, or None if it has or had one."""
-        return job_timeout_start(job, now) + self.pod_timeout if _has_no_pod_yet(job) else None
-
-    def delete_job_if_pod_denied(self, job: Job, now: datetime) -> str:
-        """Delete the Job if the API server denies its pod, and return the denial message. Otherwise return "".
-
-        The delete has a resourceVersion precondition, so it fails if the Job's status has reported a pod in the
-        meantime. If a pod is found after the delete, the result is also "".
-        """
-        check_at = self.missing_pod_check_at(job, now)
-        if check_at is None or now < check_at:
-            return ""
-        fresh_job = self._reread_if_without_pod(job)
-        if fresh_job is None:
-            return ""
-        message = self._pod_denial_message(job)
-        if not message:
-            return ""
-        version = fresh_job.metadata.resource_version
-        try:
-            self._client.delete(
-                Job, job.name, job.namespace, uid=job.uid, resource_version=version, propagation="Background"
-            )
-        except (NotFoundError, ConflictError):
-            return ""
-        return "" if self._list_pods(job) else message
-
-    def _reread_if_without_pod(self, job: Job) -> Job | None:
-        """Return the Job from the API server if it is still waiting for its first pod, otherwise None."""
-        fresh_job = reread(self._client, job)
-        if fresh_job is None or fresh_job.deleting or not _has_no_pod_yet(fresh_job):
-            return None
-        return None if self._list_pods(job) else fresh_job
-
     def _pod_denial_message(self, job: Job) -> str:
         """Return the Job's last `FailedCreate` message, or "" if there is none or a pod was created."""
         job_events = self._list_events(job)
@@ -198,12 +163,8 @@ class JobPodInspector:
         with self._lock:
             return self._observations.get(job.uid, _JobObservation()).problem
 
-    def observe(self, job: Job) -> None:
-        """Record the current state of the Job's pods, so that it is still known after they are deleted."""
-        self._observe(job)
-
-    def _observe(self, job: Job) -> _JobObservation:
-        """Record the state of the Job's pods and return a copy, which other threads cannot change or evict."""
+    def observe(self, job: Job) -> _JobObservation:
+        """Record the state of the Job's pods, so that it outlives them. Return a copy that no other thread changes."""
         pods = self._list_pods(job)
         node_ready = {name: self._is_node_ready(name) for name in {pod.spec.node_name for pod in pods} if name}
         with self._lock:
@@ -234,7 +195,7 @@ class JobPodInspector:
 
         Call again while the result is UNDETERMINED, which lasts at most until `pod_timeout` after `ended_at`.
         """
-        status = self._classify(job, self._observe(job))
+        status = self._classify(job, self.observe(job))
         if status is RunStatus.UNDETERMINED and now >= ended_at + self.pod_timeout:
             return RunStatus.MAY_HAVE_RUN
         return status
@@ -272,7 +233,7 @@ class JobPodInspector:
         """Return how a finished Job's power driver exited. None for a script, or if its pod was never seen."""
         if not runs_power_driver(job):
             return None
-        results = [pod.driver_exit for pod in self._observe(job).pods.values()]
+        results = [pod.driver_exit for pod in self.observe(job).pods.values()]
         return next((result for result in results if result is not None), None)
 
     def exited_with(self, job: Job, code: ExitCode) -> bool:
@@ -283,7 +244,7 @@ class JobPodInspector:
 
     def was_killed(self, job: Job, *, timed_out: bool) -> bool:
         """Return whether a failed or overdue Job was lost or killed, so that it has no result of its own."""
-        observation = self._observe(job)
+        observation = self.observe(job)
         pods = observation.pods.values()
         if any(pod.failed_by_itself for pod in pods) or (pods and not any(pod.may_have_sent_command for pod in pods)):
             return False

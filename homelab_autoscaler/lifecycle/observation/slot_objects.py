@@ -33,7 +33,6 @@ from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_test import find_active_test
 from homelab_autoscaler.slot.reclaim_request import (
-    is_created_before_return_grace_end,
     is_reclaimable,
     pending_reclaim_request,
     return_grace_end,
@@ -359,10 +358,6 @@ class SlotObjects:
         """
         until = return_grace_end(self.slot)
         return until if until and self.now < until and self.live_claim is None else None
-
-    def claimed_during_return_grace(self, claim: NodeClaim) -> bool:
-        """Return whether the claim was created before the return grace period ended."""
-        return is_created_before_return_grace_end(claim, self.slot)
 
 
 def claim_if_responsible(claim: NodeClaim | None) -> NodeClaim | None:

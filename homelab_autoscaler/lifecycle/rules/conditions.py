@@ -3,7 +3,6 @@
 Events expire after an hour, so every wait is also a condition for as long as it lasts. The conditions are only
 informational. Times in their messages must stay the same between reconciles, or every reconcile would write the status.
 
-In reasons and messages, a "lock window" is `Settings.lock_timeout`, the time after which a slot lock expires.
 """
 
 from __future__ import annotations
@@ -86,7 +85,7 @@ def still_requested(message: str) -> Condition:
 
 
 def earlier_shutdown_possible(until: datetime) -> Condition:
-    """Return the condition for a claim that waits one lock window in case its machine is still shutting down."""
+    """Return the condition for a claim that waits in case its machine is still shutting down."""
     message = (
         "the machine was already on, but an earlier shutdown may still be in progress. The claim continues at "
         f"{format_time(until)}"
@@ -129,6 +128,16 @@ def startup_paused(node_name: str) -> Condition:
         f"for up to {hours:.0f} hours. When the work is done, run `kubectl uncordon {node_name}`."
     )
     return new_condition(SlotCondition.STARTUP_PAUSED, True, "NodeCordoned", message)
+
+
+def startup_overdue(snapshot: SlotSnapshot) -> Condition:
+    """Return the condition for a running machine whose startup continues after the claim's deadline."""
+    problem = snapshot.observation.gate_blocker or "see the slot's other conditions"
+    message = (
+        f"the deadline has passed ({problem}). The operator keeps trying while pods may be running. To power the "
+        f"machine off, run `homelab-autoscaler keep-off {snapshot.slot.name}`"
+    )
+    return new_condition(SlotCondition.WAITING, True, "NodeUnusable", message)
 
 
 def earlier_startup_running() -> Condition:

@@ -3,10 +3,8 @@
 from datetime import timedelta
 
 import pytest
-from virtual.request_hooks import RequestHook
 from virtual.third_parties import add_foreign_lock
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
@@ -14,6 +12,7 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 STARTUP_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
 PAST_ALL_TIMEOUTS = 1500
@@ -77,7 +76,7 @@ def uncordon_and_expect_ready(cluster, claim):
     assert_left_running(cluster, claim, "ready")
     current = cluster.refetch(claim)
     assert current.status.reason == "MachineAdopted"
-    assert [cluster.condition(current, kind) for kind in ("Waiting", "NoDeadline")] == [None, None]
+    assert cluster.condition(current, "Waiting") is None
     assert cluster.condition(cluster.slot(), "Waiting") is None
 
 
@@ -234,15 +233,16 @@ def test_claim_keeps_waiting_when_pending_shutdown_is_damaged(cluster):
     assert_waits(cluster, claim)
 
 
-def test_claim_deleted_just_after_slot_was_locked_leaves_no_lock_or_pending_shutdown(cluster):
-    start_machine_without_slot(cluster, cordoned=False)
-    set_pause(cluster, "freeze", paused=True)
+def test_new_slot_waits_for_the_power_off_that_a_deleted_slot_may_have_sent(cluster):
+    cluster.add_machine(boot_seconds=5, power_off="lie")
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.until("sent", lambda: PowerOffCommand.read(cluster.slot()).succeeded)
+    cluster.client.delete(Node, "m", "lab")
+    cluster.until("deleted", lambda: cluster.slot() is None)
     cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
     claim = cluster.create_claim()
-    hook = RequestHook(
-        cluster, lambda _, __, body: names.ANNOTATION_LOCK.encode() in body, action=lambda: cluster.delete_claim(claim)
-    )
-    cluster.run(10)
-    assert hook.triggered
-    assert read_lock(cluster.slot()) is None
-    assert not Boot.read(cluster.slot()).claim_uid
+    cluster.run(500)
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "EarlierShutdownPossible"
+    assert cluster.node().spec.unschedulable
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120, step=5)
+    assert not cluster.node().spec.unschedulable

@@ -112,7 +112,7 @@ def test_startup_waits_while_unrelated_job_has_its_job_name(cluster):
     claim = cluster.create_claim()
 
     def create_conflicting_job(method, target, body):
-        if creates_job(method, target, body) and not cluster.jobs():
+        if method == "POST" and "/jobs" in target and not cluster.jobs():
             pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "other"}]}
             metadata = {"name": json.loads(body)["metadata"]["name"]}
             cluster.client.create_json(
@@ -137,7 +137,8 @@ def test_startup_waits_while_unrelated_job_has_its_job_name(cluster):
 )
 def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(cluster, response, commands):
     cluster.add_machine()
-    denier = deny_requests(cluster, "POST", ".*/jobs", response)
+    denier = RequestDenier([(RequestPattern("POST", ".*/jobs", dry_run=response is RBAC_DENIAL), response)])
+    cluster.intercept_requests(denier.respond)
     claim = cluster.create_claim()
     cluster.run(3)
     cluster.delete_claim(claim)
@@ -299,13 +300,6 @@ def claim_running_machine(cluster, **spec):
     return claim
 
 
-@pytest.mark.slow
-def test_running_machine_with_unreadable_lease_is_adopted_one_minute_later(cluster):
-    claim = claim_running_machine(cluster)
-    deny_requests(cluster, "GET", ".*/leases/node-m")
-    assert 90 <= wait_for_phase(cluster, claim, "ready").elapsed <= 97
-
-
 def leave_stale_node(cluster):
     """Stop the operator and return the stale Node object of a machine that lost power."""
     cluster.kill_operator()
@@ -322,7 +316,7 @@ def leave_stale_node(cluster):
     [(True, True, {"StaleNodeDeleted"}), (False, True, set()), (True, False, {"NodeDeletionDenied"})],
 )
 def test_startup_deletes_stale_node_if_pool_and_rbac_allow_it(cluster, delete, allowed, reported):
-    cluster.apply_group(nodeObjects="Auto" if delete else "Keep")
+    cluster.apply_group(nodeObjects="Delete" if delete else "Auto")  # The drivers of that Node are unknown.
     old = leave_stale_node(cluster)
     if not allowed:
         deny_requests(cluster, "DELETE", "/api/v1/nodes/node-m")
