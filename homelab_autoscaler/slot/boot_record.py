@@ -74,12 +74,12 @@ class Boot(RecordWithDefaults):
         return replace(self, claim_uid="", carried_over=False)
 
 
-def stored_boot(slot: Node, claims: Iterable[NodeClaim]) -> Boot:
+def stored_boot(slot: Node, claims: Iterable[NodeClaim], command: PowerOffCommand | None = None) -> Boot:
     """Return the slot's record. If it is lost, the finalizers of the claims still show a pending shutdown."""
     boot = Boot.parse(slot.metadata.annotations.get(Boot.annotation, ""))
     if boot is not None:
         return boot
-    boot, is_shut_down = Boot(), PowerOffCommand.read(slot).succeeded
+    boot, is_shut_down = Boot(), (command or PowerOffCommand.read(slot)).succeeded
     for claim in sorted(claims, key=lambda entry: entry.active):
         if claim.committed and (claim.wants_machine or not is_shut_down):
             boot = boot.for_claim(claim.uid)

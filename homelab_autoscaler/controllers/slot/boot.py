@@ -51,7 +51,7 @@ def _observe(
     outlasted_at = snapshot.take_back.outlasted_at(node, snapshot.now, deps.settings)
     if outlasted_at is not None and snapshot.now >= outlasted_at:
         return Records(boot, PowerOffCommand(error=command.error, failure=command.failure)), None
-    if outlasted_at is None or node is None or not (command.node_before and snapshot.slot.may_suspend):
+    if node is None or not (command.node_before and snapshot.slot.may_suspend):
         return snapshot.records, outlasted_at
     # A short sleep does not change the Node. Only its Lease shows the return, and Leases are not watched.
     poll_at = snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds)
@@ -70,4 +70,6 @@ def _has_resumed(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     results = (deps.pods.driver_exit(job) for job in snapshot.jobs if job.succeeded and job.name == job_name)
     if snapshot.command.is_stopping and any(result and result.reported_power is PowerAction.ON for result in results):
         return True
-    return deps.heartbeats.renewed_after_pause(snapshot.node_name, snapshot.observation.since)
+    # A kubelet that restarts on resume makes its Node Ready after the pause.
+    ready_since = None if snapshot.command.is_stopping else snapshot.observation.since
+    return deps.heartbeats.renewed_after_pause(snapshot.node_name, ready_since)

@@ -44,8 +44,8 @@ class Records(NamedTuple):
 
 def current_records(objects: SlotObjects, *, has_resumed: bool = False) -> Records:
     """Return the slot's records after the latest observation. `has_resumed` is evidence from the kubelet's Lease."""
-    now, command = objects.now.replace(microsecond=0), PowerOffCommand.read(objects.slot)
-    boot, claim = stored_boot(objects.slot, objects.claims), objects.owning_claim
+    now, command = objects.now.replace(microsecond=0), _stored_command(objects)
+    boot, claim = stored_boot(objects.slot, objects.claims, command), objects.owning_claim
     is_running = objects.is_running and not objects.is_foreign_node
     if is_running and Boot.parse(objects.slot.metadata.annotations.get(Boot.annotation, "")) is None:
         # The slot is new, or its record is lost. In doubt, the boot began without a claim.
@@ -63,6 +63,15 @@ def current_records(objects: SlotObjects, *, has_resumed: bool = False) -> Recor
     has_owner = boot.has_owner or (objects.is_reclaimable and (is_running or bool(boot.claim_uid)))
     boot = replace(boot, since=boot.since and min(boot.since, now), has_owner=has_owner)
     return Records(replace(boot, manual=boot.manual and not _is_manual_boot_ended(objects, boot)), command)
+
+
+def _stored_command(objects: SlotObjects) -> PowerOffCommand:
+    """Return the slot's record. If a tool has removed it, the Job of a released claim still shows its success."""
+    claim = objects.owning_claim if PowerOffCommand.annotation not in objects.slot.metadata.annotations else None
+    job = next((job for job in objects.jobs if claim and job.name == claim.status.shutdown_job_name), None)
+    if job is None or not job.succeeded:
+        return PowerOffCommand.read(objects.slot)
+    return PowerOffCommand(Outcome.SENT, job.status.completion_time)
 
 
 def _boot_id(objects: SlotObjects) -> str:

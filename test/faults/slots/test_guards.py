@@ -642,7 +642,7 @@ SCENARIOS = {
     ),
     "unreachable": dict.fromkeys((check_kubelet_missing, check_unreachable_after_use, check_never_booted), SHUTDOWN),
     "no_check": {check_left_on: SHUTDOWN},
-    "waiting_time": dict.fromkeys(),
+    "waiting_time": dict.fromkeys((check_kept_on, check_never_used, check_return_grace), SHUTDOWN),
     "owners_boot": {check_powered_on_by_owner: SHUTDOWN},
     "recovering": {check_recovering: SHUTDOWN},
     "dependent_running": {check_dependent_running: SHUTDOWN},

@@ -197,7 +197,7 @@ STATES = {
     "failed service": (
         CHECKED,
         ["break service", "claim once", 700],
-        ["KeptOn On", "Keep the machine on", "FAIL Probes"],
+        ["Off Off .* the last claim failed"],
     ),
     "failed service, kept off": (
         CHECKED,
