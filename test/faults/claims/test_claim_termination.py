@@ -215,7 +215,7 @@ def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
     new = cluster.create_manual_claim("newer")
     cluster.until("superseded", lambda: cluster.reason(old) == "Superseded")
     cluster.until("committed", lambda: cluster.refetch(new).committed, within=900)
-    assert cluster.refetch(old).committed or cluster.refetch(new).status.inherited_pending_shutdown
+    assert Boot.read(cluster.slot()).carried_over
     cluster.until("finalizer removed", lambda: not cluster.refetch(old).committed, within=120)
     assert Boot.read(cluster.slot()).claim_uid == new.uid
     assert "ClaimSuperseded" in cluster.reasons(old.name)
