@@ -33,6 +33,7 @@ from homelab_autoscaler.lifecycle.guards.base import Blocked
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime.webhook.admission import deny
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.device_conflicts import PowerDevices
 from homelab_autoscaler.slot.freeze import Freeze
@@ -40,7 +41,6 @@ from homelab_autoscaler.slot.requests import Off, StoredRequests
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
-from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
@@ -189,16 +189,11 @@ def check_frozen(cluster, operation):
 
 
 def check_api_denied(cluster, operation):
-    """A Job whose pod the API server denies is not created again immediately."""
+    """A Job that the API server has refused to unsuspend is not created again immediately."""
     trigger = prepare_operation(cluster, operation)
-    denial = Fault(kind="error", code=403, verb="create", resource="/pods", subresource="", message="exceeded quota")
-    cluster.plane.server.faults.add(denial)
+    deny(cluster, "PATCH", ".*/jobs/[^/]+")
     trigger()
-    cluster.until(
-        "the Job is deleted",
-        lambda: any(w.verb == "delete" for w in cluster.writes() if w.resource == "jobs"),
-        within=60,
-    )
+    cluster.until("rolled back", lambda: "ShutdownAborted" in cluster.reasons(), within=60)
     cluster.run(2)
     assert len(created_jobs(cluster, operation)) == 1, "only the denied Job"
 
@@ -651,7 +646,7 @@ SCENARIOS = {
     "in_use": {check_in_use: SHUTDOWN},
     "mounted": {check_mounted: SHUTDOWN},
     "too_many_failures": dict.fromkeys((check_mass_failure, check_flapping, check_attempts_exhausted), SHUTDOWN),
-    "job_refused": {check_api_denied: BOTH, check_retry_backoff: SHUTDOWN},
+    "job_refused": {check_api_denied: SHUTDOWN, check_retry_backoff: SHUTDOWN},
     "locked": {check_locked: BOTH},
     "startup_throttled": {check_startup_throttled: STARTUP},
     "device_cooling_down": {check_device_cooling_down: BOTH},

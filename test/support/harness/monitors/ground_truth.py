@@ -104,6 +104,10 @@ class GroundTruthMonitor(Monitor):
                 facts.had_owner = False
         elif entry.kind == "node":
             self._on_node(entry, state)
+        elif entry.kind == "slot":
+            # *Off* ends a boot without a claim, and an owner who is added later does not get that boot back.
+            is_ended = is_required_off(entry.name, entry.at, state) and not self.has_owner(entry.name, state)
+            self.facts[entry.name].powered_on_by_operator |= is_ended and state.is_on(entry.name)
         elif entry.kind == "claim":
             self._on_claim(entry, state)
         elif entry.kind == "schedule":
