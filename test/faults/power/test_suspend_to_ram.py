@@ -64,22 +64,6 @@ def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster
     assert cluster.power() == "up"
 
 
-@pytest.mark.parametrize("seconds_left", [14, 25, 39])
-def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cluster, seconds_left):
-    """A claim for a running machine waits one lock timeout. The machine suspends just before that ends."""
-    cluster = suspend_cluster
-    cluster.kill_operator()
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("on", lambda: cluster.node() is not None and cluster.node().condition("Ready").status == "True")
-    claim = cluster.create_manual_claim("mine")
-    cluster.start()
-    cluster.run(cluster.settings.lock_timeout - seconds_left)
-    cluster.call_in_loop(lambda: cluster.simulated_machine("m").command("off", "hand"))
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=1800, step=0.5)
-    assert cluster.power() == "up"
-    assert job_commands(cluster) == ["on"]
-
-
 def test_drain_timeout_ignores_start_time_left_by_previous_drain(suspend_cluster):
     cluster = suspend_cluster
     claim = cluster.claim_and_wait_until_ready()

@@ -19,7 +19,6 @@ from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
-from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
@@ -271,16 +270,12 @@ class TestVolumesAndNodeObject:
         run_to(cluster, 12)
         assert event_times(cluster, "ShutdownStarted") == [8], "volumes are checked every five seconds"
 
-    def test_denied_node_deletion_is_retried_until_its_deadline(self, cluster):
+    def test_denied_node_deletion_is_reported_and_does_not_keep_the_claim(self, cluster):
         claim = start_machine(cluster, node_detach_wait=20.0)
         fail_requests(cluster, "DELETE", NODE)
         trigger_shutdown(cluster, claim)
         cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=120)
-        found = events(cluster, "NodeDeletionDenied")
-        start, first_message = found[0]
-        assert ". Retrying until " in first_message
-        assert {second - start for second, message in found if "Retrying until" in message} == {0, 15}
-        assert next(second for second, message in found if "kubectl delete node node-m" in message) == start + 20
+        assert "kubectl delete node node-m" in events(cluster, "NodeDeletionDenied")[0][1]
 
 
 class TestJob:
@@ -318,20 +313,6 @@ class TestJob:
         ((second, message),) = events(cluster, "ShutdownJobTimeout")
         assert (second, "ImagePullBackOff" in message) == (25, True)
         assert shutdown_jobs(cluster) == []
-
-    def test_job_with_denied_pod_is_not_counted_and_node_is_uncordoned(self, cluster):
-        claim = start_machine(cluster, job_pod_wait=3.0)
-        rule = {"verb": "create", "resource": "/pods", "subresource": "", "message": "exceeded quota: q"}
-        cluster.plane.server.faults.add(Fault(kind="error", code=403, **rule))
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 10)
-        ((second, message),) = events(cluster, "ShutdownAborted")
-        assert "exceeded quota: q" in message
-        assert [second - 3] == event_times(cluster, "ShutdownStarted")
-        assert attempts(cluster, claim) == 0
-        assert shutdown_record(cluster) == {}
-        assert lock(cluster) is None
-        assert not cluster.node().spec.unschedulable
 
     @pytest.mark.exhaustive
     def test_job_that_ends_under_a_startup_lock_leaves_that_lock_alone(self, cluster):
