@@ -15,6 +15,7 @@ import pytest
 from upstream.homelab_state import hold_lease
 from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.drivers import redfish_slot_spec
 from virtual.operator import FakeWatch
 from virtual.pending_pods import create_pending_pod
@@ -33,7 +34,6 @@ from homelab_autoscaler.lifecycle.guards.base import Blocked
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.runtime.webhook.admission import deny
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.device_conflicts import PowerDevices
 from homelab_autoscaler.slot.freeze import Freeze
@@ -191,7 +191,7 @@ def check_frozen(cluster, operation):
 def check_api_denied(cluster, operation):
     """A Job that the API server has refused to unsuspend is not created again immediately."""
     trigger = prepare_operation(cluster, operation)
-    deny(cluster, "PATCH", ".*/jobs/[^/]+")
+    cluster.intercept_requests(RequestDenier([(RequestPattern("PATCH", ".*/jobs/[^/]+"), RBAC_DENIAL)]).respond)
     trigger()
     cluster.until("rolled back", lambda: "ShutdownAborted" in cluster.reasons(), within=60)
     cluster.run(2)
