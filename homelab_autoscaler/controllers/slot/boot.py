@@ -70,4 +70,5 @@ def _has_resumed(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     results = (deps.pods.driver_exit(job) for job in snapshot.jobs if job.succeeded and job.name == job_name)
     if snapshot.command.is_stopping and any(result and result.reported_power is PowerAction.ON for result in results):
         return True
-    return deps.heartbeats.renewed_after_pause(snapshot.node_name, snapshot.observation.since)
+    # A kubelet that restarts when our startup resumes it becomes Ready only after the pause.
+    return deps.heartbeats.renewed_after_pause(snapshot.node_name, None if job_name else snapshot.observation.since)
