@@ -56,27 +56,11 @@ def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     repairs = annotation_repair.find_repairs(snapshot, deps.settings)
     if not repairs:
         return CONTINUE
-    patch_metadata(deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}})
-    for repair in repairs:
-        deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, repair.message)
-    return stop_and_requeue(deps, snapshot)
-
-
-def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record when another process's lock without a usable expiry was first seen. Its timeout starts then.
-
-    Also publish a warning if the lock is unreadable.
-    """
-    slot = deps.locks.record_first_seen(snapshot.slot)
-    if slot is snapshot.slot:
-        return CONTINUE  # Nothing was written.
-    lock = read_lock(slot)
-    if lock is not None and lock.unreadable:
-        message = (
-            f"the slot is marked as busy with another operation ({lock.describe()}), so power operations wait until "
-            "that expires. To continue sooner, correct or remove the invalid annotations"
-        )
-        deps.recorder.event(slot, "Warning", events.LOCK_UNREADABLE, message)
+    patch_metadata(deps.client, snapshot.slot, {"annotations": repairs})
+    for key, value in repairs.items():
+        if value != snapshot.slot.metadata.annotations.get(key):
+            message = f"annotation {key} was missing or invalid, so it was reset to {value}"
+            deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, message)
     return stop_and_requeue(deps, snapshot)
 
 
@@ -98,9 +82,8 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Undo the drain of a machine that was claimed again before its shutdown Job was created."""
     lock = read_lock(snapshot.slot)
-    if lock is None or lock.kind != LockKind.SCALE_DOWN or not deps.locks.can_take(lock):
-        return CONTINUE  # No shutdown has begun, or another process holds its lock.
-    if not _is_drain_obsolete(snapshot):
+    has_begun = snapshot.shutdown_progress.in_progress or (lock is not None and lock.kind == LockKind.SCALE_DOWN)
+    if not has_begun or deps.locks.conflict(snapshot.slot) or not _is_drain_obsolete(snapshot):
         return CONTINUE
     rollback.abort(deps, snapshot)
     deps.locks.clear_stale(snapshot.slot)

@@ -3,8 +3,6 @@
 `fsm` lists them in order. The process can crash after any write. Job names are deterministic, so running the callbacks
 again finds the earlier writes and does the rest. See docs/design/crash-safety.md.
 
-`deps.unlaunched` tracks the slots that have a pending shutdown but certainly no startup Job. If such a startup is
-cancelled, the machine was never powered on and needs no shutdown.
 """
 
 from __future__ import annotations
@@ -20,22 +18,22 @@ from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
-from homelab_autoscaler.lifecycle.node.memory import remember_node
 from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.operation.unsuspend import job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import must_keep_relay_on
-from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
+from homelab_autoscaler.phase import Operation, describe_deletion
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime import ApiError, patch_metadata, reread
+from homelab_autoscaler.runtime import patch_metadata, reread
 from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
+    from homelab_api.meta import JsonObject
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
@@ -52,31 +50,20 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
     """Wait while the previous boot's Node is being deleted.
 
     A kubelet that booted now would reuse that Node and would not register again once it is gone. The machine would then
-    be on but invisible. Finalizers make a deletion slow, so a stale Node that has any is deleted here, before the slot
-    is locked. `delete_stale_node` handles a Node without finalizers.
+    be on but invisible.
     """
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
-    if node is None:
-        return
-    if node.deleting:
+    if node is not None and node.deleting:
         message = f"waiting to power on machine {snapshot.slot.name}, because {describe_deletion(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
         raise RequeueError(None, conditions.node_deletion_pending(message))  # Wait for a watch event.
-    if node.metadata.finalizers and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
-        message = f"node {node.name} from an earlier boot is being deleted: {describe_finalizers(node)}"
-        deps.recorder.event(snapshot.slot, "Normal", events.NODE_BEING_DELETED, message)
-        raise RequeueError(deps.after_requeue_delay(snapshot.now))
 
 
-def check_job_name(ctx: TransitionContext) -> None:
-    """Make sure that no other Job has the name of the startup Job, before the slot is locked.
-
-    This also sets `ctx.job_may_exist`, because an earlier try may already have created the claim's own Job.
-    """
-    claim = ctx.require_claim()
-    job_name = startup_job_name(claim.name, claim.uid)
+def check_job_is_allowed(ctx: TransitionContext) -> None:
+    """Create the Job with server-side dry run, so that a Job that would be denied leaves no pending shutdown."""
     try:
-        ctx.job_may_exist = ctx.deps.jobs.check_name(job_name, claim.namespace, claim.uid)
+        if ctx.job is None:
+            ctx.deps.jobs.dry_run_create(_job_manifest(ctx), ctx.claim_uid)
     except JobNameConflictError as error:
         raise job_name_conflict(ctx, error) from error
 
@@ -88,8 +75,6 @@ def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
     boot = with_startup(snapshot.boot, snapshot, deps.settings) if snapshot.power is PowerState.OFF else snapshot.boot
     annotations = Records(boot.for_claim(ctx.claim_uid), snapshot.command).changes(ctx.slot)
     ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, annotations, finalizers=with_finalizer(ctx.slot))
-    if boot.claim_uid != ctx.claim_uid and not ctx.job_may_exist:
-        deps.unlaunched.add(snapshot.key, ctx.claim_uid)
 
 
 def add_claim_finalizer(ctx: TransitionContext) -> None:
@@ -104,29 +89,24 @@ def add_claim_finalizer(ctx: TransitionContext) -> None:
 def delete_stale_node(ctx: TransitionContext) -> None:
     """Delete the previous boot's Node, unless it has to be kept."""
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
-    if node is not None and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
+    if node is not None and _is_stale_node(deps, snapshot, node) and deps.node_deleter.try_delete(snapshot, node):
         message = f"the operator deleted node {node.name}, which was left over from an earlier boot"
         deps.recorder.event(snapshot.slot, "Normal", events.STALE_NODE_DELETED, message)
 
 
 def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the startup Job, or find the one that an earlier try created."""
-    deps, claim = ctx.deps, ctx.require_claim()
-    name = startup_job_name(claim.name, claim.uid)
-    command = build_power_command(
-        ctx.slot, PowerAction.ON, deps.options.jobs.driver_image(), keep_relay_on=must_keep_relay_on(ctx.snapshot)
-    )
-    body = build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, deps.options.jobs, deps.pool_node_names())
     try:
-        ctx.job = deps.jobs.ensure(body, claim.uid)
+        ctx.job = ctx.deps.jobs.ensure(_job_manifest(ctx), ctx.claim_uid)
     except JobNameConflictError as error:
-        deps.locks.release(ctx.slot, cancel_startup(ctx.slot, claim.uid))
         raise job_name_conflict(ctx, error) from error
-    except ApiError as error:
-        if not error.refused:  # Only a denial proves that no Job exists.
-            deps.unlaunched.discard(ctx.snapshot.key)
-        raise
-    deps.unlaunched.discard(ctx.snapshot.key)
+
+
+def _job_manifest(ctx: TransitionContext) -> JsonObject:
+    claim, options, keep_relay_on = ctx.require_claim(), ctx.deps.options.jobs, must_keep_relay_on(ctx.snapshot)
+    command = build_power_command(ctx.slot, PowerAction.ON, options.driver_image(), keep_relay_on=keep_relay_on)
+    name = startup_job_name(claim.name, claim.uid)
+    return build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, options, ctx.deps.pool_node_names())
 
 
 def mark_claim_booting(ctx: TransitionContext) -> None:
@@ -185,9 +165,10 @@ def power_requested_message(job_name: str, slot_name: str) -> str:
 def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
     """Return whether the Node is left over from an earlier boot and the operator may delete it.
 
-    The heartbeat must have stopped, because a running kubelet does not register again.
+    The heartbeat must have stopped, because a running kubelet does not register again. A finalizer would delay
+    the boot.
     """
-    if snapshot.power is PowerState.ON or _may_keep_running(snapshot):
+    if snapshot.power is PowerState.ON or node.metadata.finalizers or _may_keep_running(snapshot):
         return False
     standalone = (slot for slot in deps.cached.slots.list() if slot.spec.probe)
     if any(node.name in deps.operator.mounts.nodes(slot) for slot in standalone):
@@ -208,17 +189,3 @@ def _may_keep_running(snapshot: SlotSnapshot) -> bool:
     is_retry = claim is not None and not claim.is_applied and (claim.replaced_uid or source_of(claim) in FROM_USERS)
     # A wake packet resumes a suspended kubelet. With an owner or a check, a failed startup may not lead to a reboot.
     return bool(is_retry) or uses_wake_on_lan(slot) or snapshot.has_owner or slot.spec.activity_check is not None
-
-
-def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
-    """Delete the Node. Return False if that is denied, in which case the kubelet reuses it."""
-    try:
-        remember_node(deps.client, deps.recorder, snapshot)
-        deps.node_writer.delete(node)
-    except ApiError as error:
-        if not error.refused:
-            raise
-        message = f"cannot delete node {node.name} from an earlier boot, so the kubelet will reuse it: {error.message}"
-        deps.recorder.event(snapshot.slot, "Warning", events.NODE_DELETION_DENIED, message)
-        return False
-    return True
