@@ -133,7 +133,7 @@ def annotations(data):
     lock.expires_at(NOW, 60, 3600)
     assert_short(lock.describe(), invalid_annotation_condition(snapshot).message, freeze.message if freeze else "")
     assert_short(request.reason, request.identity if request.has_timestamp else "")
-    assert_short(*(repair.message for repair in find_repairs(snapshot, _SETTINGS)))
+    assert_short(*find_repairs(snapshot, _SETTINGS).values())
     assert_short(*(repr(taint) for taint in applied_taints(node)), repr(parse_override(values)))
     pause, shutdowns = PausedTimers.read(claim), ShutdownProgress.read(slot)
     assert_short(repr(pause and pause.deadline), repr(Boot.read(slot)))

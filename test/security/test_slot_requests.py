@@ -121,7 +121,7 @@ def test_author_can_request_a_power_test_but_no_adoption(write, author):
 
 @pytest.mark.parametrize("by", ['","off":{"forcedAt":"x"},"adopted":true', "HOME\\user\x01\n{é}" + "x" * 200])
 def test_claimer_can_write_every_field_and_keep_those_of_others(write, claimer, by):
-    others = {"off": Off(LATER, by, LATER), "adopted": True, "untested": True}
+    others = {"off": Off(LATER, by, LATER, LATER), "adopted": True, "untested": True}
     scripts = {f"{index:08x}": UserRequest(LATER, by) for index in range(MAX_SCRIPTS)}
     own = {
         "on": On(LATER, by, applied="slot/claim"),

@@ -3,6 +3,7 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from unittest.mock import ANY
 from zoneinfo import ZoneInfo
 
 import jsonschema_rs
@@ -125,11 +126,11 @@ def test_buttons_store_the_request_in_the_users_name_and_change_its_end(homelab,
 def test_keep_off_lasts_until_a_time_or_until_it_is_undone(homelab, alice, machine):
     key, end = f"machine/homelab/{machine}", (datetime.now(UTC) + timedelta(hours=3)).replace(microsecond=0)
     alice.submit(alice.open_form(alice.menu(key)["Keep off…"])[1], until=format_time(end))
-    assert homelab.stored(machine).off == Off(end, ALICE)
+    assert homelab.stored(machine).off == Off(end, ALICE, set_at=ANY)
     assert f"kept off by {ALICE} until" in alice.get(f"/dashboard/machines/homelab/{machine}").text
     alice.submit(alice.open_form(alice.menu(key)["Change the keep-off…"])[1], until=format_time(end), no_end="true")
     assert alice.act(f"machines/homelab/{machine}/release").status == 409
-    assert homelab.stored(machine).off == Off(by=ALICE)
+    assert homelab.stored(machine).off == Off(by=ALICE, set_at=ANY)
     alice.submit(alice.menu(key)["Undo the keep-off"])
     assert homelab.stored(machine) == StoredRequests()
     alice.act(f"machines/homelab/{machine}/keep-off")
@@ -321,7 +322,7 @@ def test_user_who_may_only_patch_slots_can_neither_set_nor_replace_a_keep_off(ho
     for action in ("claim", "keep-off", "undo-keep-off"):
         assert 'starter" may not' in user.act(f"machines/homelab/{machine}/{action}").json["error"]
     assert user.act(f"machines/homelab/{machine}/release").status == 409
-    assert homelab.stored(machine) == StoredRequests(off=Off(by=ALICE))
+    assert homelab.stored(machine) == StoredRequests(off=Off(by=ALICE, set_at=ANY))
 
 
 def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, machine, monkeypatch):

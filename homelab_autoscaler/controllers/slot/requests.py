@@ -49,12 +49,14 @@ def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
         # Pods that only the uncached read shows keep the claim until the idle controller has seen them.
         was_released = release_if_unwanted(deps, *snapshot.key)
         return stop_and_requeue(deps, snapshot) if was_released else StepResult(deps.after_retry_interval(snapshot.now))
-    if _awaits_adoption(deps, snapshot):  # Its claim follows from the stored request.
+    request, is_adopted = find_next_request(inputs), _awaits_adoption(deps, snapshot)
+    # Another project's controller would act on a new claim too. A guard reports that controller.
+    if not (request or is_adopted) or deps.operator.other_controller(snapshot.now):
+        return result
+    if request is None or is_adopted:  # The claim follows from the stored adoption.
         adopted = replace(snapshot.stored_requests, adopted=True)
         patch_slot_records(deps.client, deps.recorder, snapshot.slot, adopted.changes_to(snapshot.slot))
         return stop_and_requeue(deps, snapshot)
-    if (request := find_next_request(inputs)) is None:
-        return result
     due_at = claim_due_at(inputs)
     if due_at is not None and due_at <= snapshot.now:
         if _create_claim(deps, snapshot):

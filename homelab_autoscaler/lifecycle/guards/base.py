@@ -80,9 +80,8 @@ class Blocked:
 
 
 class DeniedJob(NamedTuple):
-    """A Job that was rolled back because the API server denied it or a request that starts it."""
+    """A shutdown Job that was rolled back because the API server denied it or a request that starts it."""
 
-    operation: Operation
     claim_uid: str
     at: datetime
     message: str

@@ -100,14 +100,14 @@ def shared_device(inputs: GuardInput) -> Blocked | None:
 def api_denied(inputs: GuardInput) -> Blocked | None:
     """Back off before creating another Job after the API server denied one."""
     snapshot, denied = inputs.snapshot, inputs.operator.denied_job(inputs.snapshot)
-    if denied is None or inputs.job or (denied.operation, denied.claim_uid) != (inputs.operation, inputs.claim_uid):
+    if denied is None or inputs.job or denied.claim_uid != inputs.claim_uid:
         return None
-    if snapshot.off_orders - denied.off_orders and denied.operation is Operation.SHUTDOWN_NODE:
+    if snapshot.off_orders - denied.off_orders:
         return None  # A new keep-off, `--force`, kill switch or power cut gets one try at once.
     until = denied.at + timedelta(seconds=inputs.settings.idle_resync)
     message = f"the API server denied the last Job: {sanitize_message(denied.message, _MAX_DENIAL_LENGTH)}"
     # Only a real Job shows whether it may be started, which takes another drain. A rollback clears `job_name`.
-    is_repeat = denied.operation is Operation.SHUTDOWN_NODE and not snapshot.shutdown_progress.job_name
+    is_repeat = not snapshot.shutdown_progress.job_name
     may_evict = snapshot.now >= denied.at + _DENIED_DRAIN_PAUSE
     if is_repeat and not may_evict and snapshot.needs_drain and not inputs.operator.is_node_empty(snapshot.node_name):
         until = inputs.after(inputs.settings.idle_resync)

@@ -17,7 +17,6 @@ from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence, next
 from homelab_autoscaler.lifecycle.rules.mass_failure import detect_mass_failure
 from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON, NO_SHUTDOWN, why_left_on
-from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.machine_addresses import find_node_at_address
 from homelab_autoscaler.slot.power_off_command import Failure
@@ -60,8 +59,8 @@ def too_many_failures(inputs: GuardInput) -> Blocked | None:
 
 
 def job_refused(inputs: GuardInput) -> Blocked | None:
-    """Back off after a Job that the API server denied, or a shutdown Job that changed nothing."""
-    return api_denied(inputs) or (retry_backoff(inputs) if inputs.operation is Operation.SHUTDOWN_NODE else None)
+    """Back off after a shutdown Job that the API server denied, or that changed nothing."""
+    return api_denied(inputs) or retry_backoff(inputs)
 
 
 def still_requested(inputs: GuardInput) -> Blocked | None:

@@ -117,7 +117,7 @@ GUARDS: Final = (
           shutdown.too_many_failures, WAITS, IGNORED),
 
     Guard("The last Job was denied or refused a short time ago",
-          shutdown.job_refused, WAITS, WAITS, BOTH, stops_unsuspended_job=False),
+          shutdown.job_refused, WAITS, WAITS, stops_unsuspended_job=False),
     Guard("Another process holds the slot's lock",
           common.locked, WAITS, WAITS, BOTH, stops_unsuspended_job=False),
     Guard("The boot limit of the machine's circuit is reached",

@@ -16,7 +16,6 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
 from homelab_autoscaler.lifecycle.guards.base import Blocked, DeniedJob, Effect
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon, undrain_patch
-from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import ApiError, patch_metadata
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.lock import LockKind
@@ -143,9 +142,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     """
     claim = snapshot.owning_claim
     # `api_denied` delays the retry. The next reconcile would otherwise repeat the shutdown immediately.
-    deps.denied_jobs[snapshot.key] = DeniedJob(
-        Operation.SHUTDOWN_NODE, claim.uid if claim else "", snapshot.now, reason, snapshot.off_orders
-    )
+    deps.denied_jobs[snapshot.key] = DeniedJob(claim.uid if claim else "", snapshot.now, reason, snapshot.off_orders)
     if snapshot.node is not None and not snapshot.command.may_take_effect:
         deps.node_writer.uncordon(snapshot.node.name)
     if claim is not None:

@@ -117,5 +117,6 @@ def is_test_over(snapshot: SlotSnapshot) -> bool:
 def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     """Keep a machine on for a while after a boot without a claim."""
     snapshot = inputs.snapshot
-    if (snapshot.is_running or snapshot.live_claim) and (until := snapshot.kept_on_until):
+    is_claimable = snapshot.is_running and not snapshot.freeze  # A frozen pool keeps it on without changing its Node.
+    if (is_claimable or snapshot.live_claim) and (until := snapshot.kept_on_until):
         yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)

@@ -59,7 +59,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
 
 
 def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
-    """Lock the slot and add the claim's finalizer, as a startup does, but create no Job.
+    """Add the claim's finalizer and lock the slot, as a startup does, but create no Job.
 
     Raises:
         LockHeldError: Another operation holds the slot lock.
@@ -70,11 +70,11 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
         return
     ctx = TransitionContext(deps, snapshot)
     ctx.claim = fresh_claim
+    launch.add_claim_finalizer(ctx)
     try:
         launch.lock_slot_and_record_pending_shutdown(ctx)
     except LockHeldError as error:
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
         raise
-    launch.add_claim_finalizer(ctx)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)

@@ -4,6 +4,8 @@ import pytest
 from harness.faults import matchers
 
 from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 
@@ -29,6 +31,8 @@ def test_startup_does_not_delete_stale_node_that_became_ready(make_machine_harne
     unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
     old = {"metadata": {"name": harness.node}, "status": {"conditions": [unknown]}}
     uid = harness.pool.client.create_json(CoreNode, old, None).uid
+    (group,) = harness.pool.client.list(Group, harness.pool.namespace).items
+    harness.pool.client.patch(Group, group.name, group.namespace, MergePatch({"spec": {"nodeObjects": "Delete"}}))
     proxy = harness.proxy()
     deleting = proxy.hold(matchers.deletes("nodes"))
     claim = harness.pool.create_claim(harness.machine)

@@ -31,13 +31,12 @@ def boot_for_three_minutes(cluster, **machine):
 
 
 def claim_running_machine(cluster):
-    """Claim a running machine for three minutes. The claim would get its finalizer only after five."""
+    """Claim a running machine for three minutes."""
     add_pool(cluster, on=True)
     cluster.run(25)
-    claim = cluster.create_manual_claim("short", expiresAt=format_time(cluster.clock.now() + timedelta(minutes=3)))
+    cluster.create_manual_claim("short", expiresAt=format_time(cluster.clock.now() + timedelta(minutes=3)))
     cluster.create_pod("work")
     cluster.run(100)
-    assert not cluster.refetch(claim).committed
 
 
 def supersede_ready_claim(cluster):
@@ -68,7 +67,7 @@ def test_booting_claim_that_expires_during_an_operator_outage_evicts_no_pod(clus
 
 
 @pytest.mark.parametrize("fault", ["none", "taint", "hung kubelet", "outage"])
-def test_claim_that_expires_without_a_finalizer_evicts_no_pod(cluster, fault):
+def test_claim_that_expires_on_a_machine_that_was_already_on_evicts_no_pod(cluster, fault):
     claim_running_machine(cluster)
     if fault == "taint":
         cluster.set_taints(STARTING)
@@ -79,8 +78,7 @@ def test_claim_that_expires_without_a_finalizer_evicts_no_pod(cluster, fault):
     cluster.set_behaviour("m", kubelet_hung=False)
     cluster.set_taints()
     cluster.restart()
-    # A machine without a heartbeat appears to be off, so its pending claim sends a power-on.
-    assert_stays_on_until_its_pod_ends(cluster, commands=("on",) if fault == "hung kubelet" else ())
+    assert_stays_on_until_its_pod_ends(cluster, commands=())
 
 
 @pytest.mark.parametrize(("claim_machine", "commands"), [(claim_running_machine, ()), (supersede_ready_claim, ("on",))])

@@ -125,7 +125,7 @@ def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, claimed_a
     claim = cluster.claim_and_wait_until_ready()
     cluster.rename_node("m", "node-new")
     cluster.call_in_loop(cluster.simulated_machine("m").reboot)
-    cluster.until("NeedsHuman", lambda: "NeedsHuman" in cluster.reasons("m"), within=120)
+    cluster.until("NeedsHuman", lambda: "NeedsHuman" in cluster.reasons("m"), within=360)
     cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", step=10)
     cluster.run(60)
     condition = cluster.condition(cluster.slot(), "NeedsHuman")

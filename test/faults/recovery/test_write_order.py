@@ -95,11 +95,11 @@ def claim_lifecycle():
     return ClaimLifecycle()
 
 
-def test_startup_records_attempt_lock_finalizer_and_job_before_unsuspend(claim_lifecycle):
+def test_startup_records_attempt_finalizer_lock_and_job_before_unsuspend(claim_lifecycle):
     expected = [
         "attempt",
-        "lock scale-up",
         "finalizer",
+        "lock scale-up",
         "job startup",
         "claim booting",
         "unsuspend",

@@ -7,10 +7,11 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.node_agent import KubeletTimings
@@ -251,3 +252,11 @@ def test_lost_command_record_opens_no_node_that_is_about_to_power_off(cluster, t
         cluster.run(10)
     cluster.until("ready", lambda: any(claim.phase == "ready" for claim in requesting_claims(cluster)), step=10)
     assert job_commands(cluster) == ["on", "off", "on"]
+
+
+def test_new_slot_in_a_frozen_pool_gets_no_claim(pool):
+    pool.apply_group(adoptRunningMachines=True)
+    pool.annotate(pool.get(Group, "pool"), Freeze().to_annotation())
+    pool.add_machine(on=True, boot_seconds=3)
+    pool.run(120)
+    assert (pool.claims(), job_commands(pool)) == ([], [])
