@@ -142,7 +142,8 @@ def _new_boot(objects: SlotObjects, old: Boot, command: PowerOffCommand) -> Reco
 def _is_manual_boot_ended(objects: SlotObjects, boot: Boot) -> bool:
     """Return whether a user has ended the special treatment of a boot without a claim."""
     claim, off, since = objects.owning_claim, objects.keep_off, boot.since or objects.now
-    ended_at = claim and (claim.status.finished_at or claim.metadata.deletion_timestamp)
+    ends = (claim.metadata.deletion_timestamp, claim.status.finished_at) if claim else ()
+    ended_at = min(filter(None, ends), default=None)
     claim = None if ended_at and ended_at <= since else claim  # That claim belongs to an earlier boot.
     if claim and (off or objects.has_kill_switch_on or objects.is_tested_off):
         return True

@@ -12,6 +12,7 @@ from homelab_autoscaler.lifecycle.observation.boot import current_records, node_
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
+from homelab_autoscaler.slot.requests import Off, StoredRequests
 
 make = Builders()
 DAY = 86400
@@ -191,3 +192,10 @@ def test_slot_that_was_never_shut_down_has_no_command():
 def test_stored_times_in_the_future_count_from_now():
     found = records(replace(OLD_BOOT, since=make.at(YEAR)), command(at=YEAR), node=node())
     assert (found.boot.since, found.command.at) == (NOW, NOW)
+
+
+def test_owner_keeps_a_boot_although_the_claim_of_the_previous_boot_completes_after_it():
+    boot = Boot(id="new", since=make.at(0), manual=True, has_owner=True)
+    claim = make.claim(phase="completed", committed=True, deleting=True, finishedAt=timestamp_at(1))
+    off = StoredRequests(off=Off(set_at=make.at(-60)))
+    assert records(boot, off, claim=claim, node=node("new"), at=2).boot.is_owners
