@@ -13,7 +13,7 @@ ALERTS = {
     rule["alert"].removeprefix("HomelabAutoscaler"): rule for group in RULE_FILE["groups"] for rule in group["rules"]
 }
 OPTIONAL_METRICS = re.compile(
-    r"group_ups_|group_unserved_pods|slot_shed|slot_(wake_backoff|idle_release|stray_pod|off_since|in_use)"
+    r"group_ups_|group_unserved_pods|slot_shed|slot_(wake_backoff|idle_release|stray_pod|in_use)"
 )
 """The metrics that exist only for pools with wake on demand, a UPS, maintenance wake or activity checks."""
 _VARIABLE_VALUES = {"$job": "manager", "$group": ".*", "$__range": "1h", "$__rate_interval": "2m"}

@@ -182,4 +182,8 @@ def publish_if_changed(deps: ControllerDependencies, snapshot: SlotSnapshot, cha
     """
     existing = find_condition(snapshot.slot.status.conditions, change.type)
     if existing is None or existing.message != change.message:
-        deps.recorder.event(snapshot.slot, "Warning", reason, change.message)
+        # The next reconcile may read a slot that does not have the condition yet.
+        window = deps.settings.retry_interval
+        deps.recorder.event(
+            snapshot.slot, "Warning", reason, change.message, dedupe=(change.message,), dedupe_window=window
+        )
