@@ -139,7 +139,7 @@ def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(clu
 
 
 @pytest.mark.slow
-def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster):
+def test_startup_writes_finalizer_lock_and_phase_before_unsuspending_job(cluster):
     """With this order, a crash after any write leaves either nothing or a recognizable startup."""
     cluster.add_machine()
     cluster.run(1)
@@ -165,7 +165,7 @@ def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster
             steps.append(after["status"]["phase"])
         elif write.resource == "nodeclaims" and "spec.deadlineAt" in write.fields:
             steps.append("no deadline")
-    assert steps == ["locked", "finalizer", "Job", "booting", "unsuspended", "ready", "no deadline", "unlocked"]
+    assert steps == ["finalizer", "locked", "Job", "booting", "unsuspended", "ready", "no deadline", "unlocked"]
     assert cluster.refetch(claim).status.job_name == f"{claim.name}-startup"
     assert field_history(cluster, NodeClaim, claim.name, "status.observedGeneration") == [1, 2]
     assert cluster.condition(cluster.refetch(claim), "MachineCommitted").reason == "PowerRequested"
