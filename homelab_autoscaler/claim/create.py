@@ -177,9 +177,8 @@ class ClaimFactory:
             ApiError: A request failed, and reading the claim back did not resolve it.
         """
         claim = self.create_unverified(slot, request, read_at=read_at)
-        rejections = self.verify([claim])
-        if claim.uid in rejections:
-            raise rejections[claim.uid]
+        if rejection := self.verify([claim]).get(claim.uid):
+            raise rejection
         return claim
 
     def create_unverified(self, slot: Node, request: NewClaim, *, read_at: float | None) -> NodeClaim:
@@ -204,7 +203,8 @@ class ClaimFactory:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:
             holder = get_or_none(self._store, NodeClaim, _name_for(slot, request), slot.namespace)
-            raise self._name_conflict_error(slot, holder) from None
+            busy = SlotUnavailableError(f'another client is changing the claims of slot "{slot.name}". Try again')
+            raise (_slot_taken_error(slot.name, holder) if holder else busy) from None
 
     def verify(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
         """Check new claims for other active claims on the same slots, and delete the newer of each pair.
@@ -234,25 +234,18 @@ class ClaimFactory:
 
     def _resolve_duplicates(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
         """Delete newer competitors. Return an error, keyed by UID, for each new claim whose competitor remains."""
-        active_by_slot: dict[str, list[NodeClaim]] = {}
-        slot_names = {ours.slot_name for ours in new_claims}
-        for claim in list_claims_for_slots(self._store, new_claims[0].namespace, slot_names):
-            if claim.active:
-                active_by_slot.setdefault(claim.slot_name, []).append(claim)
+        claims = list_claims_for_slots(self._store, new_claims[0].namespace, {ours.slot_name for ours in new_claims})
         rejections: dict[str, SlotTakenError] = {}
         for ours in new_claims:
-            active = active_by_slot.get(ours.slot_name, [])
+            active = [claim for claim in claims if claim.active and claim.slot_name == ours.slot_name]
             # The claim controller may have superseded ours already. Deleting the other would then leave no claim.
             is_ours_active = any(claim.uid == ours.uid for claim in active)
             for other in active:
                 if other.uid == ours.uid or is_replaced_by(other, ours):
                     continue
-                if is_ours_active and which_is_newer(ours, other) == "other":
-                    deleted = self._delete_if_unchanged(other)
-                    if deleted:
-                        continue
-                rejections[ours.uid] = _slot_taken_error(ours.slot_name, other)
-                break
+                if not (is_ours_active and which_is_newer(ours, other) == "other" and self._delete_if_unchanged(other)):
+                    rejections[ours.uid] = _slot_taken_error(ours.slot_name, other)
+                    break
         return rejections
 
     def release_all(self, claims: Iterable[NodeClaim], reason: Reason) -> None:
@@ -390,19 +383,14 @@ class ClaimFactory:
         deadline = self._clock.monotonic() + self._settings.claim_record_wait
         while True:
             slot = self._refresh_slot(slot)
-            if next_claim_name(slot) != name:
-                return slot
-            holder = get_or_none(self._store, NodeClaim, name, slot.namespace)
+            holder = (
+                get_or_none(self._store, NodeClaim, name, slot.namespace) if next_claim_name(slot) == name else None
+            )
             if holder is None:
                 return slot
             if holder.active or self._clock.monotonic() >= deadline:
-                raise self._name_conflict_error(slot, holder)
+                raise _slot_taken_error(slot.name, holder)
             self._clock.sleep(min(_LAST_CLAIM_POLL_INTERVAL, self._settings.claim_record_wait))
-
-    def _name_conflict_error(self, slot: Node, holder: NodeClaim | None) -> SlotUnavailableError:
-        if holder is None:
-            return SlotUnavailableError(f'another client is changing the claims of slot "{slot.name}". Try again')
-        return _slot_taken_error(slot.name, holder)
 
     def _delete_if_unchanged(self, other: NodeClaim) -> bool:
         """Delete another creator's claim. Return False if it has changed since it was read."""

@@ -48,13 +48,10 @@ def list_claims_for_slots(reader: ClaimReader, namespace: str, slots: Collection
     Raises:
         ApiError: The request failed.
     """
-    if len(slots) == 1:
-        (slot,) = slots
-        try:
-            claims = reader.list(NodeClaim, namespace, field_selector=f"{SLOT_FIELD}={slot}").items
-        except BadRequestError:  # The server does not support the field selector.
-            claims = reader.list(NodeClaim, namespace).items
-    else:
+    selector = f"{SLOT_FIELD}={min(slots)}" if len(slots) == 1 else None
+    try:
+        claims = reader.list(NodeClaim, namespace, field_selector=selector).items
+    except BadRequestError:  # The API server does not support selectable fields.
         claims = reader.list(NodeClaim, namespace).items
     return [claim for claim in claims if claim.slot_name in slots]
 

@@ -21,7 +21,7 @@ from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.transitions import check_transition
 from homelab_autoscaler.claim.wording import describe_reason, is_failure
-from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ConflictError, patch_metadata, reread
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, patch_metadata, reread
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -33,9 +33,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1.nodeclaim import StrayPod
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
-
-_MAX_TRIES: Final = 5
-"""How often `reset_startup` tries its write. After each conflict, it reads the claim again."""
 
 
 class ClaimStatusWriter:
@@ -197,10 +194,7 @@ class ClaimStatusWriter:
         now = format_time(self._clock.now())
         fields: JsonObject = {} if claim.status.started_at else {"startedAt": now}
         if power_requested and claim.status.power_requested_at is None:
-            if at is None:
-                fields["powerRequestedAt"] = now
-            else:
-                fields["powerRequestedAt"] = format_time(max(at, claim.status.started_at or at))
+            fields["powerRequestedAt"] = format_time(max(at, claim.status.started_at or at)) if at else now
         return self._write(
             claim, fields, [new_condition(ClaimCondition.MACHINE_COMMITTED, True, "PowerRequested", message)]
         )
@@ -212,22 +206,14 @@ class ClaimStatusWriter:
         state. A claim that is no longer booting is left unchanged.
 
         Raises:
-            ConflictError: Every try hit a conflict. The caller must not go on as if the claim had been reset.
+            ConflictError: The claim has just changed. The caller must not go on as if the claim had been reset.
         """
-        for tries_left in reversed(range(_MAX_TRIES)):
-            current = reread(self._client, claim)
-            if current is None or current.phase is not ClaimPhase.BOOTING:
-                return
+        current = reread(self._client, claim)
+        if current is not None and current.phase is ClaimPhase.BOOTING:
             not_committed = new_condition(ClaimCondition.MACHINE_COMMITTED, False, "PowerNotRequested", message)
             has_condition = current.condition(ClaimCondition.MACHINE_COMMITTED) is not None
             fields_to_remove: JsonObject = dict.fromkeys(("jobName", "startedAt", "powerRequestedAt"))
-            try:
-                self._write(current, fields_to_remove, [not_committed] if has_condition else [])
-            except ConflictError:
-                if tries_left:
-                    continue
-                raise
-            return
+            self._write(current, fields_to_remove, [not_committed] if has_condition else [])
 
     def record_startup_retry(self, claim: NodeClaim, job_name: str, node_name: str) -> NodeClaim:
         """Record the Job of a retried startup."""
@@ -298,14 +284,12 @@ class ClaimStatusWriter:
 
 def cleared_wait_conditions(claim: NodeClaim) -> list[Condition]:
     """Return the changes that set the conditions that report a delay of the claim to False, if they are True now."""
-    cleared = []
-    for condition_type in (ClaimCondition.LOCKED, ClaimCondition.WAITING, ClaimCondition.STARTUP_PAUSED):
-        current = claim.condition(condition_type)
-        if current is not None and current.status == "True":
-            cleared.append(
-                new_condition(condition_type, False, "WaitEnded", f"the claim was delayed: {current.message}")
-            )
-    return cleared
+    waits = map(claim.condition, (ClaimCondition.LOCKED, ClaimCondition.WAITING, ClaimCondition.STARTUP_PAUSED))
+    return [
+        new_condition(wait.type, False, "WaitEnded", f"the claim was delayed: {wait.message}")
+        for wait in waits
+        if wait and wait.status == "True"
+    ]
 
 
 def is_condition_true(claim: NodeClaim, condition_type: ClaimCondition) -> bool:

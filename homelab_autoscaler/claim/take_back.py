@@ -48,9 +48,7 @@ class TakeBack:
     @cached_property
     def claim(self) -> NodeClaim | None:
         """The claim that is active, or that may have left the machine on."""
-        claim = find_owning_claim(self.claims)
-        is_responsible = claim and claim.holds_machine and claim.status.reason is not Reason.EMERGENCY_RECLAIM
-        return claim if is_responsible else None
+        return find_responsible_claim(self.claims)
 
     @cached_property
     def _command(self) -> PowerOffCommand:
@@ -149,3 +147,13 @@ class TakeBack:
         if record.in_progress:
             return has_booted
         return self._command.ended_at is not None
+
+
+def find_responsible_claim(claims: Sequence[NodeClaim]) -> NodeClaim | None:
+    """Return the active claim, or else a finished claim that still has its finalizer because its machine may be on.
+
+    A claim that a reclaim has ended is never responsible. Otherwise a returned machine would be powered off at once,
+    in front of its owner.
+    """
+    claim = find_owning_claim(claims)
+    return claim if claim and claim.holds_machine and claim.status.reason is not Reason.EMERGENCY_RECLAIM else None

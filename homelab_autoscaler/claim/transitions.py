@@ -75,9 +75,6 @@ class IllegalTransitionError(Exception):
 
     def __init__(self, name: str, origin: ClaimPhase, to: ClaimPhase, reason: Reason) -> None:
         super().__init__(f"claim {name} cannot move from {origin} to {to} with reason {reason}")
-        self.origin = origin
-        self.to = to
-        self.reason = reason
 
 
 def check_transition(name: str, origin: ClaimPhase, to: ClaimPhase, reason: Reason) -> None:

@@ -10,11 +10,13 @@ from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput, ScheduleLookup, SourceRow
+from homelab_autoscaler.runtime import Result
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from concurrent.futures import Future
+    from datetime import datetime
 
     from homelab_api.v2alpha1 import Group
     from homelab_api.v2alpha1.probe import Probe, ProbeStatus
@@ -90,3 +92,8 @@ class ControllerDependencies(Dependencies):
     def request_input(self, snapshot: SlotSnapshot, *, uncached: bool = False) -> RequestInput:
         """Return the input for finding a slot's requests. See `SourceState.uncached`."""
         return RequestInput(snapshot, self.settings, self.operator.with_uncached_reads() if uncached else self.operator)
+
+    def requeue_by(self, at: datetime | None, now: datetime) -> Result:
+        """Return the result that reconciles again at this time, or at the next resync if that comes first."""
+        resync = self.settings.idle_resync
+        return Result(requeue_after=max(MIN_REQUEUE_SECONDS, min(resync, (at - now).total_seconds() if at else resync)))

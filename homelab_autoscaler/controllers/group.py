@@ -20,11 +20,9 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.claim.wording import is_failure
-from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.lifecycle.rules.mass_failure import detect_mass_failure, pool_claims
 from homelab_autoscaler.maintenance.conditions import invalid_spec_conditions
@@ -64,16 +62,12 @@ class GroupReconciler:
         group = self._deps.cached.groups.get(request.name, request.namespace)
         if group is None:
             return Result()
-        slots = self._deps.cached.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
+        slots = self._deps.cached.slots_of_pool(group.namespace, group.name)
         claims = pool_claims(slots, self._deps.cached.claims)
         now = self._deps.clock.now()
         active_freeze = find_active_freeze(group, now)
         self._update_status(group, slots, claims, active_freeze)
-        delay = self._deps.settings.idle_resync
-        if active_freeze is not None and active_freeze.until is not None:
-            freeze_seconds = (active_freeze.until - now).total_seconds()
-            delay = max(MIN_REQUEUE_SECONDS, min(delay, freeze_seconds))
-        return Result(requeue_after=delay)
+        return self._deps.requeue_by(active_freeze.until if active_freeze else None, now)
 
     def _counts_as_on(self, slot: Node) -> bool:
         """Return whether `status.on` counts the slot: its kubelet is running, even if the node is not Ready."""
@@ -117,12 +111,16 @@ class GroupReconciler:
 
     def _pool_conditions(self, group: Group, slots: Sequence[Node]) -> list[Condition]:
         # Reports whether Cluster Autoscaler still calls the provider. None if the provider is disabled.
-        autoscaler_calls = self._deps.options.autoscaler_calls
+        autoscaler_calls, describe_taints = (
+            self._deps.options.autoscaler_calls,
+            self._deps.options.startup_taint_warning,
+        )
+        no_capacity, unknown_taint = missing_capacity_message(group, slots), describe_taints and describe_taints(group)
         return [
-            *_capacity_conditions(group, slots),
+            *_problem(group, GroupCondition.NO_CAPACITY, no_capacity, "CapacityMissing", "CapacityDefined"),
             *self._mass_failure_conditions(group, pool_claims(node_slots(slots), self._deps.cached.claims)),
             *(autoscaler_calls.conditions(group.status.conditions) if autoscaler_calls is not None else []),
-            *self._startup_taint_conditions(group),
+            *_problem(group, GroupCondition.STARTUP_TAINT_UNKNOWN, unknown_taint, "FlagMissing", "FlagsPresent"),
             *invalid_spec_conditions(group),
         ]
 
@@ -130,31 +128,17 @@ class GroupReconciler:
         """Return the MassFailure condition, and publish an event when many machines lose their heartbeat together."""
         suspected = detect_mass_failure(claims, self._deps.settings)
         existing = find_condition(group.status.conditions, GroupCondition.MASS_FAILURE)
-        if suspected is not None:
-            message = (
+        message = (
+            None
+            if suspected is None
+            else (
                 f"{suspected.lost_count} of {suspected.ready_count} ready machines stopped responding together, so "
                 "automatic shutdowns are delayed. Check the network and the power supply"
             )
-            if existing is None or existing.status != "True":
-                self._deps.recorder.event(group, "Warning", GroupCondition.MASS_FAILURE, message)
-            return [new_condition(GroupCondition.MASS_FAILURE, True, "MassFailure", message)]
-        if existing is not None:
-            return [new_condition(GroupCondition.MASS_FAILURE, False, "Recovered", "")]
-        return []
-
-    def _startup_taint_conditions(self, group: Group) -> list[Condition]:
-        """Report readiness taints of the pool for which Cluster Autoscaler has no `--startup-taint` flag."""
-        condition_type = GroupCondition.STARTUP_TAINT_UNKNOWN
-        describe = self._deps.options.startup_taint_warning
-        message = describe(group) if describe else ""
-        if message:
-            return [new_condition(condition_type, True, "FlagMissing", message)]
-        # Set the condition to False only if the Group already has it.
-        return [
-            new_condition(condition_type, False, "FlagsPresent")
-            for entry in group.status.conditions
-            if entry.type == condition_type
-        ]
+        )
+        if message and (existing is None or existing.status != "True"):
+            self._deps.recorder.event(group, "Warning", GroupCondition.MASS_FAILURE, message)
+        return _problem(group, GroupCondition.MASS_FAILURE, message, "MassFailure", "Recovered")
 
     def _freeze_conditions(self, group: Group, active_freeze: ActiveFreeze | None) -> list[Condition]:
         """Return the Frozen condition, and publish an event when a freeze starts, changes or ends."""
@@ -195,13 +179,14 @@ def _ready_condition(group: Group, slots: Sequence[Node], conditions: Sequence[C
     return new_condition(GroupCondition.READY, True, "NoSlots", message)
 
 
-def _capacity_conditions(group: Group, slots: Sequence[Node]) -> list[Condition]:
-    warning = missing_capacity_message(group, slots)
-    if warning is not None:
-        return [new_condition(GroupCondition.NO_CAPACITY, True, "CapacityMissing", warning)]
-    if find_condition(group.status.conditions, GroupCondition.NO_CAPACITY) is not None:
-        return [new_condition(GroupCondition.NO_CAPACITY, False, "CapacityDefined", "")]
-    return []
+def _problem(group: Group, condition_type: str, message: str | None, reason: str, resolved: str) -> list[Condition]:
+    """Return the condition that reports a problem. Without a message, it is False if the Group already has it."""
+    is_reported = message or find_condition(group.status.conditions, condition_type)
+    return (
+        [new_condition(condition_type, bool(message), reason if message else resolved, message or "")]
+        if is_reported
+        else []
+    )
 
 
 def _pool_health(slots: Sequence[Node], running: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHealth:
@@ -240,8 +225,8 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "group")
         .for_(Group, namespace=namespace)
-        .watches(Node, mappers.group_of_slot, namespace=namespace, in_informer_thread=True)
-        .watches(NodeClaim, mappers.group_of_claim, namespace=namespace, in_informer_thread=True)
-        .watches(CoreNode, mappers.groups_of_node, in_informer_thread=True)
+        .watches(Node, mappers.to_groups(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, mappers.to_groups(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, mappers.to_groups(mappers.slots_of_node), in_informer_thread=True)
         .complete(ErrorReporter(deps, GroupReconciler(deps), deps.cached.groups.get))
     )

@@ -48,25 +48,21 @@ class JobMonitorReconciler:
         poll_interval: Maximum seconds between two checks of an operation.
     """
 
+    enqueue: Callable[[Request], None]
+
     def __init__(self, monitor: Callable[[str, str], datetime | None], clock: Clock, poll_interval: float) -> None:
         self._monitor = monitor
         self._clock = clock
         self._poll_interval = poll_interval
         self._lock = threading.Lock()
         self._tracked: set[Request] = set()
-        self._enqueue: Callable[[Request], None] | None = None
-
-    def attach(self, enqueue: Callable[[Request], None]) -> None:
-        """Connect the controller's queue. Until then, `track` records slots without enqueueing them."""
-        self._enqueue = enqueue
 
     def track(self, namespace: str, name: str) -> None:
         """Start tracking the slot's operation and reconcile it now."""
         request = Request(namespace, name)
         with self._lock:
             self._tracked.add(request)
-        if self._enqueue is not None:
-            self._enqueue(request)
+        self.enqueue(request)
 
     def only_tracked(self, mapper: Callable[[T], Iterable[Request]]) -> Callable[[T], list[Request]]:
         """Wrap an event mapper so that it returns only tracked slots."""
@@ -120,4 +116,4 @@ def setup(manager: Manager, deps: ControllerDependencies, reconciler: JobMonitor
         .with_options(workers=deps.options.workers, rate_limiter=ExponentialLimiter(MIN_RETRY_DELAY, MAX_RETRY_DELAY))
         .complete(ErrorReporter(deps, reconciler))
     )
-    reconciler.attach(controller.enqueue)
+    reconciler.enqueue = controller.enqueue

@@ -40,8 +40,9 @@ class MaintenanceReconciler:
         if name := machine_to_wake(wakes, now):
             self._wake(group.namespace, name)
             return Result(requeue_after=deps.settings.retry_interval)
-        delays = ((wake.at - now).total_seconds() for wake in wakes.values() if wake.at and wake.at > now)
-        return Result(requeue_after=min([deps.settings.idle_resync, *delays]))
+        return deps.requeue_by(
+            min((wake.at for wake in wakes.values() if wake.at and wake.at > now), default=None), now
+        )
 
     def _wake(self, namespace: str, name: str) -> None:
         """Create the claim, if uncached reads of the slot and of the pool's claims lead to the same decision."""
@@ -60,17 +61,13 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the maintenance controller."""
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace
 
-    def group_of_schedule(schedule: ScheduledMachine) -> list[Request]:
-        slots = (
-            deps.cached.slots.get(request.name, request.namespace) for request in mappers.slot_of_schedule(schedule)
-        )
-        return [request for slot in slots if slot for request in mappers.group_of_slot(slot)]
-
     (
         ControllerBuilder(manager, "maintenance")
         .for_(Group, predicate=pool_changed, namespace=namespace)
-        .watches(Node, mappers.group_of_slot, namespace=namespace, in_informer_thread=True)
-        .watches(NodeClaim, mappers.group_of_claim, namespace=namespace, in_informer_thread=True)
-        .watches(ScheduledMachine, group_of_schedule, namespace=deps.options.schedule_namespace)
+        .watches(Node, mappers.to_groups(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, mappers.to_groups(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
+        .watches(
+            ScheduledMachine, mappers.to_groups(mappers.slot_of_schedule), namespace=deps.options.schedule_namespace
+        )
         .complete(ErrorReporter(deps, MaintenanceReconciler(deps), deps.cached.groups.get))
     )

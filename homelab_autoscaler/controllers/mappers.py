@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, TypeVar
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 
 from homelab_api import names
-from homelab_api.v2alpha1 import GroupCondition
+from homelab_api.v2alpha1 import GroupCondition, Node
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import INDEX_SLOT, node_name_of_slot
 from homelab_autoscaler.runtime import Request
@@ -16,14 +17,13 @@ from homelab_autoscaler.slot.job_identity import job_slot_name, slot_of_probe
 from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from homelab_api.core import CoreNode, Job
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+    from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
     from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
 
 T = TypeVar("T")
+Mapper: TypeAlias = Callable[[T], list[Request]]
 
 freeze_or_power_cut_changed = changed(
     lambda group: group.metadata.annotations,
@@ -67,15 +67,12 @@ class EventMappers:
         dependents = self._cached.slots.by_index(INDEX_HOST, f"{slot.namespace}/{slot.name}")
         return [Request(slot.namespace, name) for name in (*slot.spec.depends_on, *(obj.name for obj in dependents))]
 
-    def with_related(self, mapper: Callable[[T], list[Request]]) -> Callable[[T], list[Request]]:
+    def with_related(self, mapper: Mapper[T]) -> Mapper[T]:
         """Wrap a mapper to slots, so that it also returns their hosts and dependents."""
-
-        def extended_mapper(obj: T) -> list[Request]:
-            requests = mapper(obj)
-            slots = filter(None, (self._cached.slots.get(entry.name, entry.namespace) for entry in requests))
-            return [*requests, *(related for slot in slots for related in self.related_slots(slot))]
-
-        return extended_mapper
+        return lambda obj: [
+            *mapper(obj),
+            *(other for slot in self._slots(obj, mapper) for other in self.related_slots(slot)),
+        ]
 
     def slot_of_claim(self, claim: NodeClaim) -> list[Request]:
         """Map a claim to its slot."""
@@ -107,102 +104,47 @@ class EventMappers:
         slots = self._cached.slots_of_pool(group.namespace, group.name)
         return [Request(slot.namespace, slot.name) for slot in slots]
 
-    def claims_of_slot(self, slot: Node | NodeReclaim) -> list[Request]:
-        """Map a slot or its NodeReclaim to the slot's claims."""
-        return self._claims_of([Request(slot.namespace, slot.name)])
+    def to_groups(self, mapper: Mapper[T]) -> Mapper[T]:
+        """Wrap a mapper to slots, so that it returns their Groups."""
+        return lambda obj: [Request(slot.namespace, slot.group) for slot in self._slots(obj, mapper) if slot.group]
 
-    def claims_of_node(self, node: CoreNode) -> list[Request]:
-        """Map a node to the claims of its slots."""
-        return self._claims_of(self.slots_of_node(node))
+    def to_nodes(self, mapper: Mapper[T]) -> Mapper[T]:
+        """Wrap a mapper to slots, so that it returns their Kubernetes nodes."""
+        return lambda obj: [Request("", name) for slot in self._slots(obj, mapper) for name in node_name_of_slot(slot)]
 
-    def claims_of_job(self, job: Job) -> list[Request]:
-        """Map a lifecycle Job to the claims of its slot."""
-        return self._claims_of(self.slot_of_job(job))
+    def to_schedules(self, mapper: Mapper[T]) -> Mapper[T]:
+        """Wrap a mapper to slots, so that it returns the ScheduledMachines that name them."""
+        return lambda obj: [
+            Request(machine.namespace, machine.name)
+            for slot in mapper(obj)
+            for machine in self._cached.schedules_of_slot(slot.namespace, slot.name)
+        ]
 
-    def claims_of_group(self, group: Group) -> list[Request]:
-        """Map a Group to the claims of its slots."""
-        return self._claims_of(self.slots_of_group(group))
+    def to_claims(self, mapper: Mapper[T]) -> Mapper[T]:
+        """Wrap a mapper to slots, so that it returns their claims, except those that only wait for their TTL.
 
-    def group_of_slot(self, slot: Node) -> list[Request]:
-        """Map a slot to its Group."""
-        return [Request(slot.namespace, slot.group)] if slot.group else []
-
-    def group_of_claim(self, claim: NodeClaim) -> list[Request]:
-        """Map a claim to the Group of its slot."""
-        slot = self._cached.slots.get(claim.slot_name, claim.namespace)
-        return self.group_of_slot(slot) if slot else []
-
-    def groups_of_node(self, node: CoreNode) -> list[Request]:
-        """Map a node to the Groups of its slots."""
-        slots = self._cached.slots_for_node(node.name)
-        return [Request(slot.namespace, slot.group) for slot in slots if slot.group]
-
-    def nodes_of_slot(self, slot: Node) -> list[Request]:
-        """Map a slot to its Kubernetes node."""
-        return [Request(namespace="", name=name) for name in node_name_of_slot(slot)]
-
-    def nodes_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:
-        """Map a NodeReclaim to the Kubernetes node of its slot."""
-        slot = self._cached.slots.get(reclaim.name, reclaim.namespace)
-        return self.nodes_of_slot(slot) if slot else []
+        Those have their own requeue timer, and a busy slot has dozens of them.
+        """
+        return lambda obj: [claim for slot in mapper(obj) for claim in self._open_claims(slot)]
 
     def nodes_of_schedule(self, machine: ScheduledMachine) -> list[Request]:
         """Map a ScheduledMachine to the node of its slot or, if it has no slot, to its last known node."""
         if machine.spec.slot_ref is None:
-            return [Request(namespace="", name=machine.status.node_ref.name)] if machine.status.node_ref else []
-        slot = self._cached.slots.get(machine.spec.slot_ref.name, machine.namespace)
-        return self.nodes_of_slot(slot) if slot else []
-
-    def schedules_of_slot(self, slot: Node | NodeReclaim) -> list[Request]:
-        """Map a slot or its NodeReclaim to the ScheduledMachines that name the slot."""
-        return self._schedules_of([Request(slot.namespace, slot.name)])
-
-    def schedules_of_group(self, group: Group) -> list[Request]:
-        """Map a Group to the ScheduledMachines of its slots."""
-        return self._schedules_of(self.slots_of_group(group))
-
-    def schedules_of_same_slot(self, machine: ScheduledMachine) -> list[Request]:
-        """Map a ScheduledMachine to the others for its slot, so that one of them owns the slot after its deletion."""
-        siblings = self._schedules_of(self.slot_of_schedule(machine))
-        return [other for other in siblings if other.name != machine.name]
-
-    def schedules_of_claim(self, claim: NodeClaim) -> list[Request]:
-        """Map a claim to the ScheduledMachines of its slot."""
-        return self._schedules_of(self.slot_of_claim(claim))
+            return [Request("", machine.status.node_ref.name)] if machine.status.node_ref else []
+        return self.to_nodes(self.slot_of_schedule)(machine)
 
     def schedules_of_node(self, node: CoreNode) -> list[Request]:
         """Map a node to its ScheduledMachines, whether they use a slot or Cluster API."""
-        return [*self._schedules_of(self.slots_of_node(node)), *self.cluster_api_schedules_of_node(node.name)]
+        of_cluster_api = (Request(obj.namespace, obj.name) for obj in self._cached.cluster_api_schedules(node.name))
+        return [*self.to_schedules(self.slots_of_node)(node), *of_cluster_api]
 
-    def cluster_api_schedules_of_node(self, node_name: str) -> list[Request]:
-        """Map a node name to the ScheduledMachines that use Cluster API and last had that node."""
-        machines = self._cached.cluster_api_schedules(node_name)
-        return [Request(machine.namespace, machine.name) for machine in machines]
+    def _slots(self, obj: T, mapper: Mapper[T]) -> list[Node]:
+        """Return the mapper's slots. The cache no longer has the pool and the node of a changed or deleted slot."""
+        slots = (self._cached.slots.get(request.name, request.namespace) for request in mapper(obj))
+        return [obj] if isinstance(obj, Node) else list(filter(None, slots))
 
-    def schedules_of_job(self, job: Job) -> list[Request]:
-        """Map a lifecycle Job to the ScheduledMachines of its slot."""
-        return self._schedules_of(self.slot_of_job(job))
-
-    def _schedules_of(self, slots: list[Request]) -> list[Request]:
-        return [
-            Request(machine.namespace, machine.name)
-            for slot in slots
-            for machine in self._cached.schedules_of_slot(slot.namespace, slot.name)
-        ]
-
-    def _claims_of(self, slots: list[Request]) -> list[Request]:
-        """Map slots to their claims, except for terminal claims that only wait to be deleted after their TTL.
-
-        Those have their own requeue timer, and a busy slot has dozens of them. A terminal claim is still included while
-        it has the finalizer or has yet to be summarized in the slot's `status.lastClaim`.
-        """
-        requests = []
-        for request in slots:
-            slot = self._cached.slots.get(request.name, request.namespace)
-            last_claim = slot.status.last_claim if slot else None
-            requests += [
-                Request(claim.namespace, claim.name)
-                for claim in self._cached.claims.by_index(INDEX_SLOT, f"{request.namespace}/{request.name}")
-                if claim.holds_machine or needs_summary(claim, last_claim)
-            ]
-        return requests
+    def _open_claims(self, request: Request) -> list[Request]:
+        slot = self._cached.slots.get(request.name, request.namespace)
+        claims = self._cached.claims.by_index(INDEX_SLOT, f"{request.namespace}/{request.name}")
+        last_claim = slot.status.last_claim if slot else None
+        return [Request(c.namespace, c.name) for c in claims if c.holds_machine or needs_summary(c, last_claim)]

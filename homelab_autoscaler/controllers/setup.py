@@ -19,6 +19,7 @@ from homelab_autoscaler.controllers.reclaim import request as reclaim_request
 from homelab_autoscaler.controllers.schedule import controller as schedule_controller
 from homelab_autoscaler.controllers.schedule import shipped as shipped_schedules
 from homelab_autoscaler.controllers.slot import controller as slot_controller
+from homelab_autoscaler.controllers.slot.conditions import INDEX_PROVIDER_ID
 from homelab_autoscaler.controllers.sources import source_table
 from homelab_autoscaler.controllers.transforms import trim_job, trim_node
 from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN, lan_of_node
@@ -53,6 +54,8 @@ from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_
 from homelab_autoscaler.slot.job_identity import slot_of_probe
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
     from homelab_autoscaler.runtime import Cache, Manager
     from homelab_autoscaler.settings import Settings
 
@@ -115,7 +118,11 @@ def register_informers(cache: Cache, namespace: str | None, schedule_namespace: 
         namespace=schedule_namespace,
         indexers={INDEX_SCHEDULED_SLOT: slot_of_scheduled_machine, INDEX_MACHINE_NODE: node_of_scheduled_machine},
     )
-    node_indexers = {INDEX_REPORTED_ID: reported_id_index_keys, INDEX_LAN: lan_of_node}
+    node_indexers: dict[str, Callable[[CoreNode], Iterable[str]]] = {
+        INDEX_REPORTED_ID: reported_id_index_keys,
+        INDEX_LAN: lan_of_node,
+        INDEX_PROVIDER_ID: lambda node: (node.spec.provider_id,),
+    }
     cache.informer(CoreNode, transform=trim_node, indexers=node_indexers)
     job_indexers = {INDEX_SLOT: slot_of_job, INDEX_DEVICE: devices_of_job, INDEX_PROBE_SLOT: slot_of_probe}
     cache.informer(Job, namespace=namespace, transform=trim_job, indexers=job_indexers)

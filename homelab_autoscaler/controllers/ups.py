@@ -66,8 +66,7 @@ class UpsReconciler:
         due_at = sheds_at(group.spec.ups, status) or resumes_at(group.spec.ups, status)
         if due_at and due_at.microsecond:  # `next_status` counts in whole seconds.
             due_at = due_at.replace(microsecond=0) + timedelta(seconds=1)
-        delay = deps.settings.idle_resync
-        return Result(requeue_after=min(delay, (due_at - now).total_seconds()) if due_at and due_at > now else delay)
+        return deps.requeue_by(due_at if due_at and due_at > now else None, now)
 
     def _write(self, group: Group, updated: Group) -> None:
         if updated.status == group.status:

@@ -17,9 +17,9 @@ from homelab_autoscaler.lifecycle.drain.volumes import VolumeReader
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.job_stopper import JobStopper
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
-from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN
+from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN, PowerCommand
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
-from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
 from homelab_autoscaler.lifecycle.lock import SlotLocks
 from homelab_autoscaler.lifecycle.node.retention import NodeRetention
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
@@ -43,8 +43,9 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
+    from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.api_errors import LastError
-    from homelab_autoscaler.lifecycle.guards.base import DeniedJob
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.rules.requests import ScheduleLookup, SourceRow
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
@@ -82,7 +83,6 @@ class Dependencies:
         operator: What guards and sources of requests read in addition to a snapshot.
         protection: Decides which nodes must not be changed or powered off.
         last_errors: The API error of the last reconcile, if any, by controller and reconcile request.
-        denied_jobs: The last Job of each slot that was rolled back because of a denial.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `drainer`.
         node_deleter: Decides whether the Node of a machine that is off is kept, and otherwise deletes it.
     """
@@ -113,7 +113,6 @@ class Dependencies:
         # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
         self.last_errors: dict[tuple[Reconciler, Request], LastError] = {}
         client.on_response(observe_response)
-        self.denied_jobs: dict[tuple[str, str], DeniedJob] = {}
         self.heartbeats = HeartbeatTracker(client, clock, settings.heartbeat_timeout)
         self.probed_slots: ProbedSlots = {}
         self.pods = JobPodInspector(client, settings)
@@ -157,13 +156,16 @@ class Dependencies:
         """Return the requeue time for a change that may cause no watch event."""
         return now + timedelta(seconds=self.settings.retry_interval)
 
-    def pool_node_names(self) -> list[str]:
-        """Return the nodes that may be powered off, which lifecycle Jobs must avoid.
+    def build_job(
+        self, name: str, job_type: str, slot: Node, claim: NodeClaim | None, command: PowerCommand
+    ) -> JsonObject:
+        """Return the manifest of a Job that avoids the nodes that may be powered off. See `jobs.spec.build_job`.
 
-        A protected node that a slot names by mistake is left out, because it may be the only node where Jobs can run.
+        A protected node that a slot names by mistake is allowed, because it may be the only node where Jobs can run.
         """
         named = self.cached.slots.index_values(INDEX_NODE_NAME)
-        return [name for name in named if not self.protection.may_run_jobs(name, self.cached.nodes.get(name))]
+        avoided = [node for node in named if not self.protection.may_run_jobs(node, self.cached.nodes.get(node))]
+        return build_job(name, job_type, slot, claim, command, self.options.jobs, avoided)
 
     def protection_reason(self, snapshot: SlotSnapshot) -> str:
         """Return why the slot's node must not be changed or powered off, or "" if it is not protected."""

@@ -28,6 +28,7 @@ from homelab_autoscaler.runtime import (
     get_or_none,
     patch_metadata,
 )
+from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.lock import LockKind, SlotLock, lease_annotation, read_lock
 
 if TYPE_CHECKING:
@@ -36,7 +37,6 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime import Client, Clock, Leadership
 
-__all__ = ["LockHeldError", "LockKind", "SlotLock", "SlotLocks", "read_lock"]
 
 _LOCK_ANNOTATIONS: Final = (
     names.ANNOTATION_LOCK,
@@ -129,8 +129,8 @@ class SlotLocks:
         if lock.owner == self.owner or self._clock.now() >= self._expires_at(lock):
             return True
         same_lease = lock.lease_uid != "" and lock.lease_uid == self._leadership.lease_uid
-        # `lease_transitions` is -1 if the lock's owner value does not include it.
-        return same_lease and 0 <= lock.holder.lease_transitions < self._leadership.transitions
+        transitions = annotation_values.read_count(lock.owner.rpartition("/")[2])
+        return same_lease and transitions is not None and transitions < self._leadership.transitions
 
     def _expires_at(self, lock: SlotLock) -> datetime:
         """Return when the lock expires. One without a usable time counts from when this process first saw it."""
@@ -163,8 +163,7 @@ class SlotLocks:
             LockHeldError: Another operation holds the lock. Nothing was written.
             ConflictError: The slot changed since it was read. Nothing was written.
         """
-        error = self.conflict(slot)
-        if error is not None:
+        if error := self.conflict(slot):
             raise error
         lock = read_lock(slot)
         is_held_and_fresh = lock is not None and self.holds(slot, kind) and not self._needs_renewal(lock)
@@ -192,11 +191,13 @@ class SlotLocks:
         no lock, if the lock is for another operation, or if another process may still be using it.
         """
         lock = read_lock(slot)
-        if lock is None or lock.kind != kind or not self.can_take(lock):
-            return
-        if lock.owner == self.owner and not self._needs_renewal(lock):
-            return
-        self._annotate_if_owner(slot, lock.owner, self._owner_annotations())
+        if (
+            lock
+            and lock.kind == kind
+            and self.can_take(lock)
+            and (lock.owner != self.owner or self._needs_renewal(lock))
+        ):
+            self._annotate_if_owner(slot, lock.owner, self._owner_annotations())
 
     def release(self, slot: Node, extra_annotations: Mapping[str, str | None] | None = None) -> Node:
         """Release the lock if this process holds it. Otherwise write nothing.
@@ -221,13 +222,9 @@ class SlotLocks:
             ConflictError: This process did not hold the lock and the slot changed since it was read. Nothing was
                 written.
         """
-        was_released = self.release(slot, annotations) is not slot
-        if was_released or not annotations:
-            return
-        try:
-            self._annotate(slot, annotations)
-        except NotFoundError:
-            return
+        if self.release(slot, annotations) is slot and annotations:
+            with suppress(NotFoundError):
+                self._annotate(slot, annotations)
 
     def clear_stale(self, slot: Node) -> bool:
         """Try to remove a leftover lock that this process may take.

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.core import Lease
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.errors import suppress_denial
 
 if TYPE_CHECKING:
     from homelab_api.meta import ResourceInfo
@@ -76,12 +76,9 @@ class ControllerDetector:
 
     def _describe_lease_holder(self, now: datetime) -> str | None:
         other = self._controller
-        try:
+        leases: list[Lease] = []
+        with suppress_denial():
             leases = self._client.list(Lease, namespace=None, field_selector=f"metadata.name={other.lease}").items
-        except ApiError as error:
-            if not error.refused:
-                raise
-            return None
         for lease in leases:
             spec = lease.spec
             renewed = spec.renew_time or spec.acquire_time

@@ -16,7 +16,8 @@ from homelab_api.control_plane import is_control_plane
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import powered_off_patch, powered_on_patch
 from homelab_autoscaler.phase import RuleName, matching_rule
-from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError
+from homelab_autoscaler.runtime import ConflictError, NotFoundError
+from homelab_autoscaler.runtime.errors import suppress_denial
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -77,8 +78,5 @@ def _set_suspended(deps: Dependencies, node: CoreNode, *, suspended: bool, reaso
         "message": message,
         "lastTransitionTime": format_time(deps.clock.now()),
     }
-    try:
+    with suppress_denial():
         deps.node_writer.set_condition(node, entry)
-    except ApiError as error:
-        if not error.refused:
-            raise

@@ -35,11 +35,10 @@ from homelab_autoscaler.lifecycle.jobs.command import (
     check_request,
     with_transcript,
 )
-from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.power_status.condition import NO_RESULT_MESSAGE
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.result import MAX_MESSAGE_LENGTH, PowerResult
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
@@ -208,15 +207,7 @@ def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, r
         return
     assert record.started_at is not None
     name = probe_job_name(slot, record.started_at)
-    manifest = build_job(
-        name,
-        names.JOB_TYPE_PROBE,
-        slot,
-        claim=None,
-        command=command,
-        options=deps.options.jobs,
-        pool_nodes=deps.pool_node_names(),
-    )
+    manifest = deps.build_job(name, names.JOB_TYPE_PROBE, slot, None, command)
     _write_record(deps, slot, record)  # This fails with a conflict if the slot has been locked in the meantime.
     deps.jobs.create_probe(manifest)
     log.info("created probe Job", slot=slot.name, job=name)
@@ -227,7 +218,11 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
     if record.job_uid != job.uid:
         driver_exit = deps.power_status.record(snapshot, job)  # This also updates the `Power` condition.
         if driver_exit is None:  # For example, the Job's pod is gone.
-            result, power, text = PowerResult(), None, deps.power_status.no_answer_reason(job)
+            result, power, text = (
+                PowerResult(),
+                None,
+                deps.pods.last_problem(job) or "the probe Job ended without a result",
+            )
         else:
             result, power = driver_exit.result, driver_exit.reported_power
             text = (driver_exit.message if driver_exit.code else result.text) or NO_RESULT_MESSAGE
@@ -260,9 +255,7 @@ def _outcome(snapshot: SlotSnapshot, driver_exit: DriverExit | None) -> ProbeOut
 
 def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
     """Store the record on the slot. Raise ConflictError if the slot has changed since it was read."""
-    version = slot.metadata.resource_version
-    metadata = {"resourceVersion": version, "annotations": record.to_annotation()}
-    deps.client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
+    patch_metadata(deps.client, slot, {"annotations": record.to_annotation()})
 
 
 def _contradicts_cluster(snapshot: SlotSnapshot, reported: PowerAction | None) -> bool:

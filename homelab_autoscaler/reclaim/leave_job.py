@@ -19,7 +19,6 @@ from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
-from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.rules.conditions import job_cannot_start
 from homelab_autoscaler.runtime import patch_metadata, reread
@@ -88,16 +87,7 @@ class LeaveJobRunner:
         attempt = str(number)
         self._record_attempt(reclaim, attempt)
         name = _leave_job_name(snapshot.slot, reclaim, number)
-        command = PowerCommand(pod_spec)
-        body = build_job(
-            name,
-            names.JOB_TYPE_RECLAIM,
-            snapshot.slot,
-            claim=None,
-            command=command,
-            options=self._deps.options.jobs,
-            pool_nodes=self._deps.pool_node_names(),
-        )
+        body = self._deps.build_job(name, names.JOB_TYPE_RECLAIM, snapshot.slot, None, PowerCommand(pod_spec))
         job = self._deps.jobs.ensure(body, snapshot.slot.uid)
         return self._unsuspend(snapshot, reclaim, job, attempt)
 

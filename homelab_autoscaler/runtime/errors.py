@@ -391,3 +391,14 @@ def is_too_large_resource_version(error: ApiError) -> bool:
     if any(cause.reason == "ResourceVersionTooLarge" for cause in error.causes()):
         return True
     return isinstance(error, ServerTimeoutError) and "too large resource version" in error.message.lower()
+
+
+class suppress_denial:  # noqa: N801 - like `contextlib.suppress`
+    """Leaves the `with` block if the API server denies a request. Any other error is raised."""
+
+    def __enter__(self) -> None:
+        """Do nothing."""
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> bool:
+        """Return whether to suppress the error."""
+        return isinstance(error, ApiError) and error.refused

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from homelab_api.device_identity import Device
+    from homelab_api.meta import KubeObject
     from homelab_api.v2alpha1 import Node
 
 INDEX_POWER_DEVICE: Final = "power-device"
@@ -175,9 +176,9 @@ def index_by_device(slots: Iterable[Node]) -> SlotsByDevice:
     return index.__getitem__
 
 
-def creation_order(slot: Node) -> tuple[datetime, str]:
-    """Return a sort key that puts older slots first."""
-    return (slot.metadata.creation_timestamp or _NO_CREATION_TIME, slot.uid)
+def creation_order(obj: KubeObject) -> tuple[datetime, str]:
+    """Return a sort key that puts older objects first."""
+    return (obj.metadata.creation_timestamp or _NO_CREATION_TIME, obj.uid)
 
 
 def _other_users(slot: Node, device: Device, slots_by_device: SlotsByDevice) -> Iterable[Node]:

@@ -13,7 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
@@ -37,24 +37,13 @@ class LockKind(StrEnum):
     SCALE_DOWN = "scale-down"
 
 
-class LockHolder(NamedTuple):
-    """The process that holds a lock.
-
-    `lease_transitions` is the `leaseTransitions` of its leader election Lease, which grows with each new leader. It is
-    -1 if the owner annotation does not include that number.
-    """
-
-    identity: str
-    lease_transitions: int
-
-
 @dataclass(frozen=True, slots=True)
 class SlotLock:
     """The operation lock on a slot.
 
     Attributes:
         kind: `scale-up` or `scale-down`. Another tool may write any value.
-        owner: The lock's holder, or "" if none is named.
+        owner: The lock's holder as `<identity>/<leaseTransitions>`, or "" if none is named.
         taken_at: When the lock was taken or renewed, by the holder's clock. None if unreadable.
         timeout: Seconds from `taken_at` until the lock expires. None if unreadable.
         lease_uid: The UID of the holder's leader election Lease, or "" if none is named.
@@ -69,13 +58,6 @@ class SlotLock:
     lease_uid: str = ""
     slot_uid: str = ""
     unreadable: tuple[str, ...] = ()
-
-    @property
-    def holder(self) -> LockHolder:
-        """The two parts of `owner`, which is `<identity>/<leaseTransitions>`."""
-        identity, _, text = self.owner.rpartition("/")
-        transitions = annotation_values.read_count(text)
-        return LockHolder(identity, -1 if transitions is None else transitions)
 
     def needs_first_seen(self, now: datetime) -> bool:
         """Return whether the lock is unreadable or dated in the future, so that it counts from when it was seen."""

@@ -99,13 +99,8 @@ class ShutdownProgress(RecordWithDefaults):
             last_attempt_job_name="",
         )
 
-    def rolled_back(self, job_name: str) -> ShutdownProgress:
-        """Undo the shutdown with this Job after the API server denied one of its requests.
-
-        It then counts neither as an attempt nor towards flapping. Its sequence number is not used again.
-        """
-        if self.job_name != job_name:
-            return self
+    def rolled_back(self) -> ShutdownProgress:
+        """Undo a shutdown that has only drained the Node. Its sequence number is not used again."""
         record = self._without_drain().without_attempt().aborted()
         return replace(record, job_name="", claim_uid="", last_attempt_job_name="")
 
@@ -142,8 +137,7 @@ def next_attempt_or_retry_at(
     """
     if attempts < settings.max_attempts:
         return attempts + 1
-    if last_at is not None and last_at <= now:
-        pause_end = last_at + timedelta(seconds=settings.shutdown_pause)
-        if now < pause_end:
-            return pause_end
-    return 1  # The pause is over, so the count restarts.
+    pause = timedelta(seconds=settings.shutdown_pause)
+    return (
+        last_at + pause if last_at and last_at <= now < last_at + pause else 1
+    )  # After the pause, the count restarts.

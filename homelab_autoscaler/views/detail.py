@@ -11,12 +11,12 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.claim.take_back import find_responsible_claim
 from homelab_autoscaler.lifecycle.jobs.pod_problems import describe_exit, redact_command_line
 from homelab_autoscaler.lifecycle.observation.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.observation.identity import IdentityChecker
-from homelab_autoscaler.lifecycle.observation.slot_objects import claim_if_responsible, recorded_node_name
+from homelab_autoscaler.lifecycle.observation.slot_objects import recorded_node_name
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import read_heartbeat
-from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import ApiError, Client, Clock
 from homelab_autoscaler.runtime.deadline import time_limit
@@ -112,7 +112,7 @@ class MachineDetailReader:
     ) -> SlotSnapshot:
         """Build the slot's state as the controllers see it, which `explain_slot` needs."""
         # None if there is no owning claim, or if it is terminal and no longer has to shut the machine down.
-        claim = claim_if_responsible(find_owning_claim(machine.claims))
+        claim = find_responsible_claim(machine.claims)
         identities = IdentityChecker.from_lists(pool_snapshot.slots, pool_snapshot.nodes)
         node = identities.get_node(recorded_node_name(claim, machine.slot))
         heartbeat = Heartbeat.UNKNOWN

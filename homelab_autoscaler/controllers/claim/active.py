@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import structlog
 
@@ -19,12 +19,11 @@ from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.controllers.claim.cleanup import claims_to_summarize, reconcile_deleting, record_summary
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.lifecycle.rules.next_claim import has_new_user_request
 from homelab_autoscaler.lifecycle.rules.pause import found_machine_running, updated_claim_pause
-from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.runtime.client.objects import add_finalizer
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 
 if TYPE_CHECKING:
@@ -36,6 +35,9 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 
+_DELAYING_CONDITIONS: Final = (SlotCondition.REQUEST_DENIED, SlotCondition.LOCKED, SlotCondition.WAITING)
+
+
 class Failure(NamedTuple):
     """Why a claim must fail."""
 
@@ -45,8 +47,7 @@ class Failure(NamedTuple):
 
 def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Run the checks for an active claim in order of precedence. Return when to requeue, or None."""
-    failure = find_immediate_failure(deps, snapshot, claim)
-    if failure is not None:
+    if failure := find_immediate_failure(deps, snapshot, claim):
         deps.claim_status.fail(claim, failure.reason, failure.message)
         return None
     if claim.deleting:
@@ -56,7 +57,9 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
             return deps.after_requeue_delay(snapshot.now)
         claim = _assign_attempt(deps, snapshot, claim)
     if _is_finalizer_missing(snapshot, claim):
-        return _restore_finalizer(deps, claim, snapshot.now)
+        # Without the finalizer, deleting the claim would not wait for the shutdown.
+        log.warning("restoring the removed finalizer of a claim", claim=claim.name)
+        claim = add_finalizer(deps.client, claim, names.FINALIZER_MACHINE)
     claim = _record_pause(deps, snapshot, claim)
     return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
 
@@ -68,8 +71,7 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         return check_heartbeat(deps, snapshot, deps.claim_status.clear_deadline(claim))
     if is_past_deadline(claim, snapshot.now) and deps.overdue_startups.is_postponed(snapshot):
         return deps.after_retry_interval(snapshot.now)
-    failure = _find_exceeded_startup_limit(deps, snapshot, claim)
-    if failure is not None:
+    if failure := _find_exceeded_startup_limit(deps, snapshot, claim):
         deps.claim_status.fail(claim, failure.reason, failure.message)
         return None
     pause = PausedTimers.read_active(claim, snapshot.now)
@@ -89,17 +91,6 @@ def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: N
         return patch_metadata(deps.client, claim, metadata)
     deadline = format_time(pause.deadline) if pause.deadline else None
     return patch_metadata(deps.client, claim, metadata, spec={"deadlineAt": deadline})
-
-
-def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime:
-    """Add a removed finalizer back, and return `now` to requeue immediately.
-
-    Without the finalizer, deleting the claim would not wait for the shutdown.
-    """
-    finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
-    log.warning("restored the removed finalizer of a claim", claim=claim.name)
-    patch_metadata(deps.client, claim, {"uid": claim.uid, "finalizers": finalizers})
-    return now
 
 
 def find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:
@@ -166,25 +157,15 @@ def _describe_missed_deadline(snapshot: SlotSnapshot, claim: NodeClaim) -> Failu
     """Return the failure for a missed deadline, with every known cause in its message."""
     requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
     message = f"the machine was not ready {format_duration(snapshot.now - requested_at)} after it was requested"
-    for entry in snapshot.slot.status.conditions:
-        if (
-            entry.type in {SlotCondition.REQUEST_DENIED, SlotCondition.LOCKED}
-            or entry.reason == events.JOB_CANNOT_START
-        ):
-            message += f": {entry.message}"
+    waits = [entry for entry in snapshot.slot.status.conditions if entry.status == "True"]
+    causes = [entry.message for entry in waits if entry.type in _DELAYING_CONDITIONS]
     if is_condition_true(claim, ClaimCondition.JOB_LOST):
-        message += f"; Job {claim.status.job_name} was killed or suspended"
-    deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None
-    if deletion_message:
-        message += f": {deletion_message}"
-    return Failure(Reason.DEADLINE_EXCEEDED, message)
+        causes.append(f"Job {claim.status.job_name} was killed or suspended")
+    return Failure(Reason.DEADLINE_EXCEEDED, ": ".join([message, *causes]))
 
 
 def _is_finalizer_missing(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the claim lacks the operator's finalizer, although its startup has begun."""
-    if claim.committed:
-        return False
-    if claim.status.started_at is not None or claim.phase is ClaimPhase.READY:
-        return True
     # A pending shutdown for this claim shows that its startup Job may have powered the machine on.
-    return snapshot.boot.claim_uid == claim.uid and claim.status.job_name != ""
+    may_be_on = snapshot.boot.claim_uid == claim.uid and claim.status.job_name != ""
+    return not claim.committed and (may_be_on or claim.status.started_at is not None or claim.phase is ClaimPhase.READY)

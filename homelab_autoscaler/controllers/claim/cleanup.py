@@ -32,12 +32,12 @@ from homelab_autoscaler.lifecycle.rules import missing_kubelet, standalone
 from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.phase import can_finalize_claim
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
+from homelab_autoscaler.runtime.client.objects import remove_finalizer
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.reclaim_request import is_created_before_return_grace_end
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import LastClaim
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
@@ -113,9 +113,7 @@ def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         return None  # The slot controller first has to see who has deleted it.
     if claim.committed:  # The claim still has its finalizer.
         return _finalize(deps, snapshot, claim)
-    if claim.deleting:
-        return None
-    return _delete_after_ttl(deps, snapshot, claim)
+    return None if claim.deleting else _delete_after_ttl(deps, snapshot, claim)
 
 
 def record_summary(deps: ControllerDependencies, slot: Node, claim: NodeClaim) -> Node:
@@ -126,21 +124,15 @@ def record_summary(deps: ControllerDependencies, slot: Node, claim: NodeClaim) -
     if slot.status.last_claim == summary:
         return slot
     log.info("recorded finished claim in slot status", slot=slot.name, claim=claim.name, reason=claim.status.reason)
-    return write_summary(deps, slot, summary)
-
-
-def write_summary(deps: ControllerDependencies, slot: Node, summary: LastClaim) -> Node:
-    """Replace the slot's `status.lastClaim` and return the updated slot."""
-    return deps.client.patch_status(
-        slot, {"lastClaim": summary.to_replacement_patch()}, resource_version=slot.metadata.resource_version
-    )
+    status = {"lastClaim": summary.to_replacement_patch()}
+    return deps.client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
 
 
 def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Remove a finished claim's finalizer once the claim is no longer responsible for the machine.
 
     Returns:
-        When to check again, or None once the finalizer is removed. `_pass_pending_shutdown` returns the same.
+        When to check again, or None once the finalizer is removed.
     """
     requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if _has_unfinished_job(snapshot, claim):
@@ -150,7 +142,11 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     # The claim failed, so its machine may still be on.
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.active:
-        return _pass_pending_shutdown(deps, snapshot, claim, owning_claim)
+        # The active claim takes the pending shutdown over once it has its own finalizer. While it relies on this
+        # claim's boot, it must not look as if it had found the machine running, or it would have no timeout.
+        relies_on_boot = owning_claim.phase is ClaimPhase.PENDING and was_superseded_during_boot(claim)
+        is_passed = owning_claim.committed and not relies_on_boot
+        return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False) if is_passed else requeue_at
     if claim.status.reason is Reason.EMERGENCY_RECLAIM:
         return (
             requeue_at
@@ -171,20 +167,6 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
 
 
-def _pass_pending_shutdown(
-    deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, owning_claim: NodeClaim
-) -> datetime | None:
-    """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer.
-
-    A claim that was superseded during its boot keeps its finalizer while the new claim relies on that boot. Otherwise
-    `lifecycle/rules/pause.py` would assume that the machine was already running, and apply no timeout.
-    """
-    relies_on_boot = owning_claim.phase is ClaimPhase.PENDING and was_superseded_during_boot(claim)
-    if not owning_claim.committed or relies_on_boot:
-        return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
-    return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
-
-
 def _clean_up_and_remove_finalizer(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, *, delete_node: bool = True
 ) -> datetime | None:
@@ -198,8 +180,7 @@ def _clean_up_and_remove_finalizer(
     # A stopped heartbeat is not enough to delete the node. A shutdown Job must also have succeeded.
     if delete_node and snapshot.shutdown_succeeded_since_boot and can_finalize_claim(snapshot.decision_input()):
         off_at = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else snapshot.shutdown_ended_at()
-        requeue_at = deps.node_deleter.delete_or_wait(snapshot, off_at)
-        if requeue_at is not None:
+        if requeue_at := deps.node_deleter.delete_or_wait(snapshot, off_at):
             return requeue_at
     if (boot := Boot.read(snapshot.slot)).claim_uid == claim.uid:
         patch_metadata(deps.client, snapshot.slot, {"annotations": boot.without_pending_shutdown().to_annotation()})
@@ -218,17 +199,13 @@ def delete_claim_of_deleted_slot(deps: ControllerDependencies, claim: NodeClaim)
 
 
 def _remove_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
-    finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
     with suppress(NotFoundError):
-        patch_metadata(deps.client, claim, {"uid": claim.uid, "finalizers": finalizers or None})
+        remove_finalizer(deps.client, claim, names.FINALIZER_MACHINE)
 
 
 def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Delete a finished claim after its TTL, unless one of its Jobs is still running or the stored requests name it."""
-    finished_at = claim.status.finished_at or claim.metadata.creation_timestamp or snapshot.now
-    min_ttl = deps.settings.min_claim_ttl
-    ttl = max(ttl_seconds(deps.settings, claim), min_ttl)
-    delete_at = finished_at + timedelta(seconds=ttl)
+    delete_at = ttl_end(deps.settings, claim, snapshot.now)
     if snapshot.now < delete_at:
         return delete_at
     if is_recorded(snapshot.slot, claim):
@@ -239,10 +216,11 @@ def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, clai
     return None
 
 
-def ttl_seconds(settings: Settings, claim: NodeClaim) -> float:
-    """Return the claim's TTL, or the `claim_ttl` setting if the claim has the CRD's default value."""
+def ttl_end(settings: Settings, claim: NodeClaim, now: datetime) -> datetime:
+    """Return when a finished claim is deleted. The `claim_ttl` setting replaces the CRD's default TTL."""
     ttl = claim.spec.ttl_seconds_after_finished
-    return settings.claim_ttl if ttl == _DEFAULT_TTL else float(ttl)
+    seconds = max(settings.claim_ttl if ttl == _DEFAULT_TTL else ttl, settings.min_claim_ttl)
+    return (claim.status.finished_at or claim.metadata.creation_timestamp or now) + timedelta(seconds=seconds)
 
 
 def delete_claim(deps: ControllerDependencies, claim: NodeClaim) -> None:

@@ -13,9 +13,8 @@ from homelab_autoscaler.controllers.claim.cleanup import (
     delete_claim,
     delete_claim_of_deleted_slot,
     reconcile_finished,
-    ttl_seconds,
+    ttl_end,
 )
-from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import claims_of
@@ -53,9 +52,7 @@ class ClaimReconciler:
             requeue_at = reconcile_active(deps, snapshot, claim)
         else:
             requeue_at = reconcile_finished(deps, snapshot, claim)
-        if requeue_at is None:
-            return Result(requeue_after=deps.settings.idle_resync)
-        return Result(requeue_after=max(MIN_REQUEUE_SECONDS, (requeue_at - now).total_seconds()))
+        return deps.requeue_by(requeue_at, now)
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
@@ -69,11 +66,13 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "claim")
         .for_(NodeClaim, namespace=namespace)
-        .watches(Node, mappers.claims_of_slot, namespace=namespace, in_informer_thread=True)
-        .watches(CoreNode, mappers.claims_of_node, in_informer_thread=True)
-        .watches(Job, mappers.claims_of_job, namespace=namespace, in_informer_thread=True)
-        .watches(NodeReclaim, mappers.claims_of_slot, namespace=namespace, in_informer_thread=True)
-        .watches(Group, mappers.claims_of_group, predicate=freeze_or_power_cut_changed, namespace=namespace)
+        .watches(Node, mappers.to_claims(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, mappers.to_claims(mappers.slots_of_node), in_informer_thread=True)
+        .watches(Job, mappers.to_claims(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.to_claims(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(
+            Group, mappers.to_claims(mappers.slots_of_group), predicate=freeze_or_power_cut_changed, namespace=namespace
+        )
         .with_options(workers=deps.options.workers)
         .complete(ErrorReporter(deps, ClaimReconciler(deps), find_slot))
     )
@@ -111,10 +110,7 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
         )
         deps.claim_status.fail(claim, Reason.INVALID_SLOT, message)
         return None
-    finished_at = claim.status.finished_at or now
-    retention_seconds = max(ttl_seconds(deps.settings, claim), deps.settings.min_claim_ttl)
-    delete_at = finished_at + timedelta(seconds=retention_seconds)
-    if now < delete_at:
+    if now < (delete_at := ttl_end(deps.settings, claim, now)):
         return delete_at
     delete_claim(deps, claim)
     return None

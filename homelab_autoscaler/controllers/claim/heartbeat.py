@@ -43,7 +43,10 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     is_node_ready = snapshot.power is PowerState.ON
     if is_node_ready and heartbeat_lost_at(claim) is None:
         return None  # The machine is healthy, and there is no stored loss to clear.
-    claim = _update_observed_off_condition(deps, snapshot, claim)
+    if (is_lost := snapshot.heartbeat_lost) is not None and is_lost != bool(heartbeat_lost_at(claim)):
+        reason = ("NoHeartbeat" if snapshot.node_name else PROBE_FAILED) if is_lost else "HeartbeatResumed"
+        observed = new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, is_lost, reason, wording.describe_power(snapshot))
+        claim = deps.claim_status.set_conditions(claim, observed)
     # Leases are not watched, so no event reports that renewals stop or resume. Poll while the Node is not Ready.
     next_poll = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     lost_at = heartbeat_lost_at(claim)
@@ -57,9 +60,7 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     if snapshot.heartbeat_lost is None:
         return next_poll  # The stored loss is not enough to fail the claim. The current snapshot must confirm it.
     # The reboot of an upgrade can take longer than a boot window.
-    extension_end = upgrade_wait_end(snapshot)
-    delay_end = extension_end or _mass_failure_delay_end(deps, snapshot, claim)
-    if delay_end is not None:
+    if delay_end := upgrade_wait_end(snapshot) or _mass_failure_delay_end(deps, snapshot, claim):
         return min(delay_end, next_poll)
     problem = "the probe has failed" if snapshot.slot.spec.probe else "the kubelet sent no heartbeat"
     message = (
@@ -68,23 +69,6 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     )
     deps.claim_status.fail(claim, Reason.MACHINE_GONE, message)
     return None
-
-
-def _update_observed_off_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """Update MachineObservedOff, whose transition time records when the heartbeat was lost."""
-    is_lost = snapshot.heartbeat_lost  # None means unknown.
-    lost_at = heartbeat_lost_at(claim)
-    condition_type = ClaimCondition.MACHINE_OBSERVED_OFF
-    if is_lost is True and lost_at is None:
-        reason = "NoHeartbeat" if snapshot.node_name else PROBE_FAILED
-        return deps.claim_status.set_conditions(
-            claim, new_condition(condition_type, True, reason, wording.describe_power(snapshot))
-        )
-    if is_lost is False and lost_at is not None:
-        return deps.claim_status.set_conditions(
-            claim, new_condition(condition_type, False, "HeartbeatResumed", wording.describe_power(snapshot))
-        )
-    return claim
 
 
 def _mass_failure_delay_end(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:

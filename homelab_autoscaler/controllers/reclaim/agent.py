@@ -138,17 +138,13 @@ def _configured_patterns(
 
 def reclaim_patterns(snapshot: SlotSnapshot) -> tuple[str, ...]:
     """Return the `killIfCommands` of the slot and its ScheduledMachines, without duplicates."""
-    commands = [*snapshot.slot.spec.kill_if_commands]
-    for machine in snapshot.schedules:
-        commands += machine.spec.kill_if_commands or ()
-    return tuple(dict.fromkeys(commands))
+    of_schedules = (command for machine in snapshot.schedules for command in machine.spec.kill_if_commands or ())
+    return tuple(dict.fromkeys((*snapshot.slot.spec.kill_if_commands, *of_schedules)))
 
 
 def _should_run_agent(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine is reclaimable and is in its pool or returning to it."""
-    if not snapshot.is_reclaimable:
-        return False
-    return not snapshot.is_reclaimed or snapshot.is_returning
+    return snapshot.is_reclaimable and (not snapshot.is_reclaimed or snapshot.is_returning)
 
 
 def setup(manager: Manager, deps: ControllerDependencies, agent_config: AgentConfigWriter) -> set[str]:
@@ -158,14 +154,14 @@ def setup(manager: Manager, deps: ControllerDependencies, agent_config: AgentCon
     (
         ControllerBuilder(manager, "agent")
         .for_(CoreNode, predicate=any_of(labels_changed, annotations_changed))
-        .watches(Node, mappers.nodes_of_slot, namespace=namespace, in_informer_thread=True)
+        .watches(Node, mappers.to_nodes(mappers.slot), namespace=namespace, in_informer_thread=True)
         .watches(
             ScheduledMachine,
             mappers.nodes_of_schedule,
             namespace=deps.options.schedule_namespace,
             in_informer_thread=True,
         )
-        .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.to_nodes(mappers.slot), namespace=namespace, in_informer_thread=True)
         .complete(ErrorReporter(deps, reconciler, lambda name, _: deps.cached.oldest_slot_for_node(name)))
     )
     return reconciler.nodes_without_agent

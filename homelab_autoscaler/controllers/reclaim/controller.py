@@ -32,10 +32,11 @@ from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import Restorer, end_manual_boot, end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result, patch_metadata, reread
+from homelab_autoscaler.runtime.client.objects import add_finalizer, remove_finalizer
 from homelab_autoscaler.slot.reclaim_request import read_reclaim_request, recorded_request
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Iterable
 
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -79,8 +80,9 @@ class ReclaimReconciler:
             # Record the node's name, so that `_finalize_without_slot` can find the node if the slot is deleted.
             new_annotations = {names.ANNOTATION_RECLAIMED_NODE_NAME: snapshot.node_name}
             with steps.attempt(Step.ADD_FINALIZER):
-                finalizers = [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM]
-                reclaim = self._patch_finalizers(reclaim, finalizers, new_annotations)
+                reclaim = add_finalizer(
+                    self._deps.client, reclaim, names.FINALIZER_RECLAIM, annotations=new_annotations
+                )
             if steps.failed(Step.ADD_FINALIZER) and not self._still_exists(reclaim, steps):
                 return Result()
         delays = (self._run_stage(snapshot, reclaim, steps).requeue_after, steps.retry_after)
@@ -100,7 +102,7 @@ class ReclaimReconciler:
         node = self._deps.cached.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIMED_NODE_NAME, ""))
         if node is not None:
             self._restorer.clean_up_node(node)
-        self._remove_finalizer(reclaim)
+        remove_finalizer(self._deps.client, reclaim, names.FINALIZER_RECLAIM)
 
     def _run_stage(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Run the current stage: eject the pods, keep the machine reclaimed, or return it."""
@@ -123,7 +125,7 @@ class ReclaimReconciler:
             # This NodeReclaim has done its ejection, so the owner must have made a new request during the return. The
             # new request blocks power commands by itself and gets its own NodeReclaim.
             with self._ejector.eject_if_unrecorded(snapshot):
-                self._remove_finalizer(reclaim)
+                remove_finalizer(self._deps.client, reclaim, names.FINALIZER_RECLAIM)
             return Result()
         by_power_button = reclaim.spec.source is ReclaimSource.POWER_BUTTON
         if by_power_button and latest is not None and not reclaim.deleting:
@@ -188,7 +190,8 @@ class ReclaimReconciler:
         reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
         if snapshot.now >= reclaimed_at + _REMINDER_INTERVAL:
             message = (
-                f"the machine has been reclaimed since {format_time(reclaimed_at)}. {return_hint(snapshot.slot.name)}"
+                f"the machine has been reclaimed since {format_time(reclaimed_at)}. To return it to its pool, run "
+                f"`homelab-autoscaler return {snapshot.slot.name}`"
             )
             self._deps.recorder.event(
                 snapshot.slot,
@@ -213,7 +216,7 @@ class ReclaimReconciler:
         self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, (), steps)
         if steps.failed(Step.RESTORE):
             return Result()  # The NodeReclaim keeps blocking power commands, because the grace period may be missing.
-        self._remove_finalizer(reclaim)
+        remove_finalizer(self._deps.client, reclaim, names.FINALIZER_RECLAIM)
         self._deps.recorder.event(
             snapshot.slot, "Normal", events.MACHINE_RETURNED, "the owner returned the machine to its pool"
         )
@@ -230,7 +233,7 @@ class ReclaimReconciler:
         if reclaim.deleting:
             if annotations := end_manual_boot(snapshot):
                 patch_metadata(self._deps.client, snapshot.slot, {"annotations": annotations})
-            self._remove_finalizer(reclaim)
+            remove_finalizer(self._deps.client, reclaim, names.FINALIZER_RECLAIM)
             return Result()
         message = (
             f"{protection_reason}, so its pods are not deleted. The operator sends no power commands to the machine "
@@ -264,21 +267,6 @@ class ReclaimReconciler:
         with steps.attempt(Step.UPDATE_STATUS):
             self._deps.client.patch_status(reclaim, status)
 
-    def _remove_finalizer(self, reclaim: NodeReclaim) -> None:
-        self._patch_finalizers(
-            reclaim, [entry for entry in reclaim.metadata.finalizers if entry != names.FINALIZER_RECLAIM]
-        )
-
-    def _patch_finalizers(
-        self, reclaim: NodeReclaim, finalizers: list[str], new_annotations: Mapping[str, str] | None = None
-    ) -> NodeReclaim:
-        metadata = {
-            "uid": reclaim.uid,
-            "finalizers": finalizers or None,
-            **({"annotations": new_annotations} if new_annotations else {}),
-        }
-        return patch_metadata(self._deps.client, reclaim, metadata)
-
 
 def _button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
     """Return when a PowerButton reclaim ends because the machine has had time to reboot, or None while it runs."""
@@ -292,11 +280,6 @@ def _button_reclaim_end(snapshot: SlotSnapshot, settings: Settings) -> datetime 
 
 def _seconds_until(time: datetime | None, now: datetime) -> float | None:
     return None if time is None else max(MIN_REQUEUE_SECONDS, (time - now).total_seconds())
-
-
-def return_hint(slot_name: str) -> str:
-    """Return the hint that tells a user how to return the machine."""
-    return f"To return it to its pool, run `homelab-autoscaler return {slot_name}`"
 
 
 def setup(manager: Manager, deps: ControllerDependencies, ejector: Ejector) -> None:

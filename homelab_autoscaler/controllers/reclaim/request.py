@@ -149,7 +149,7 @@ def setup(manager: Manager, deps: ControllerDependencies, ejector: Ejector) -> N
     (
         ControllerBuilder(manager, "owner-request")
         .for_(CoreNode, predicate=objects(lambda node: names.ANNOTATION_RECLAIM_REQUESTED in node.metadata.annotations))
-        .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.to_nodes(mappers.slot), namespace=namespace, in_informer_thread=True)
         .complete(
             ErrorReporter(
                 deps, ReclaimRequestReconciler(deps, ejector), lambda name, _: deps.cached.oldest_slot_for_node(name)

@@ -27,6 +27,7 @@ from homelab_api.fivespot.v1beta1 import (
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
+from homelab_autoscaler.controllers.schedule.shipped import requeue_on_clock_jump
 from homelab_autoscaler.controllers.schedule.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.controllers.slot.conditions import find_config_error
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
@@ -39,9 +40,8 @@ from homelab_autoscaler.runtime import (
     Manager,
     Request,
     Result,
-    ServerClock,
-    patch_metadata,
 )
+from homelab_autoscaler.runtime.client.objects import add_finalizer, remove_finalizer
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS, NodeCluster
@@ -131,16 +131,14 @@ class ScheduledMachineReconciler:
             return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())
         if FINALIZER not in scheduled_machine.metadata.finalizers:
             if not scheduled_machine.deleting:
-                self._patch_finalizers(scheduled_machine, [*scheduled_machine.metadata.finalizers, FINALIZER])
+                add_finalizer(self._deps.client, scheduled_machine, FINALIZER)
             return Result()  # The patch triggers the next reconcile.
         backend = self._slot_backend if scheduled_machine.spec.slot_ref is not None else self._cluster_api_backend
         snapshot = self._take_snapshot(scheduled_machine, backend, now)
         outcome = self._run_action(backend, snapshot)
         is_deletion = snapshot.rule.action is ScheduleAction.REMOVE_FOR_DELETION
         if is_deletion and (outcome.done or _is_abandoned(scheduled_machine)):
-            self._patch_finalizers(
-                scheduled_machine, [entry for entry in scheduled_machine.metadata.finalizers if entry != FINALIZER]
-            )
+            remove_finalizer(self._deps.client, scheduled_machine, FINALIZER)
             return Result()
         self._update_status(snapshot, outcome)
         return _requeue_result(snapshot, outcome, self._deps.after_retry_interval(now))
@@ -171,10 +169,6 @@ class ScheduledMachineReconciler:
             if not error.is_persistent:
                 raise
             return BackendResult(done=False, error=f"the API server denied a request: {error.message}")
-
-    def _patch_finalizers(self, scheduled_machine: ScheduledMachine, finalizers: list[str]) -> None:
-        metadata = {"uid": scheduled_machine.uid, "finalizers": finalizers or None}
-        patch_metadata(self._deps.client, scheduled_machine, metadata)
 
     def _update_status(self, snapshot: ScheduleSnapshot, outcome: BackendResult) -> None:
         scheduled_machine = snapshot.machine
@@ -276,16 +270,13 @@ def setup(
     """Register the schedule controller."""
     slot_backend = SlotBackend(deps, partial(find_config_error, deps.cached, deps.protection, deps.options.pod_policy))
 
-    def enqueue(request: Request) -> None:
-        controller.enqueue(request)
-
     resolver = ScheduleProviderResolver(
         deps.client,
         manager.cache,
         deps.clock,
         namespace=deps.options.schedule_namespace,
         retry_seconds=deps.settings.retry_interval,
-        enqueue=enqueue,
+        enqueue=lambda request: controller.enqueue(request),  # noqa: PLW0108 - the controller is built below
     )
     workloads = new_workload_clusters(manager, deps) if deps.options.workload_clusters else None
     cluster_api_backend = _build_cluster_api_backend(deps, workloads, agent_config)
@@ -299,27 +290,26 @@ def setup(
         .for_(ScheduledMachine, namespace=deps.options.schedule_namespace)
         .watches(
             ScheduledMachine,
-            mappers.schedules_of_same_slot,
+            mappers.to_schedules(mappers.slot_of_schedule),
             namespace=deps.options.schedule_namespace,
             in_informer_thread=True,
         )
-        .watches(Node, mappers.schedules_of_slot, namespace=namespace, in_informer_thread=True)
-        .watches(NodeClaim, mappers.schedules_of_claim, namespace=namespace, in_informer_thread=True)
+        .watches(Node, mappers.to_schedules(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, mappers.to_schedules(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, mappers.schedules_of_node, in_informer_thread=True)
-        .watches(Job, mappers.schedules_of_job, namespace=namespace, in_informer_thread=True)
-        .watches(NodeReclaim, mappers.schedules_of_slot, namespace=namespace, in_informer_thread=True)
-        .watches(Group, mappers.schedules_of_group, predicate=freeze_or_power_cut_changed, namespace=namespace)
+        .watches(Job, mappers.to_schedules(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.to_schedules(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(
+            Group,
+            mappers.to_schedules(mappers.slots_of_group),
+            predicate=freeze_or_power_cut_changed,
+            namespace=namespace,
+        )
         .with_options(workers=deps.options.workers)
         .complete(reconciler)
     )
 
-    def requeue_all_schedules(_: float) -> None:
-        # The clock has jumped. Requeue delays can be days long and were computed with the old time.
-        for scheduled_machine in deps.cached.schedules.list():
-            controller.enqueue(Request(scheduled_machine.namespace, scheduled_machine.name))
-
-    if isinstance(manager.clock, ServerClock):
-        manager.clock.on_jump(requeue_all_schedules)
+    requeue_on_clock_jump(manager, deps.cached.schedules, controller.enqueue)
 
 
 def _build_cluster_api_backend(

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, ScheduleProviderReason, TimeBasedSpotSchedule
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
-from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Request, Result, ServerClock
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Lister, Request, Result, ServerClock
 from homelab_autoscaler.runtime.controller.predicate import changed
 from homelab_autoscaler.schedule.shipped.answer import DISABLED, Answer, invalid_spec, ready_condition, status_patch
 from homelab_autoscaler.schedule.shipped.threshold import evaluate_value, find_spec_error
@@ -22,6 +22,7 @@ from homelab_autoscaler.schedule.shipped.time_based import evaluate_windows
 from homelab_autoscaler.schedule.window import SEARCH_HORIZON
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
@@ -70,8 +71,7 @@ class _ShippedReconciler(ABC, Generic[S]):
         # The write takes time, so `requeue_at` may have passed. A delay of zero would mean no requeue.
         return Result(requeue_after=max(0.001, (requeue_at - self._deps.clock.now()).total_seconds()))
 
-    def _is_responsible_for(self, schedule: S) -> bool:
-        del schedule
+    def _is_responsible_for(self, _schedule: S, /) -> bool:
         return True
 
     @abstractmethod
@@ -144,7 +144,7 @@ class PrometheusReconciler(_ShippedReconciler[PrometheusSpotSchedule]):
         super().__init__(deps, five_spot)
         self._server = server
 
-    def _is_responsible_for(self, schedule: PrometheusSpotSchedule) -> bool:
+    def _is_responsible_for(self, schedule: PrometheusSpotSchedule, /) -> bool:
         return self._deps.options.prometheus_servers.get(schedule.spec.server) is self._server
 
     def _update(self, schedule: PrometheusSpotSchedule, now: datetime) -> datetime | None:
@@ -211,11 +211,15 @@ def _register(
         .with_options(workers=workers)
         .complete(ErrorReporter(deps, reconciler, lambda *key: manager.cache.lister(kind).get(*key)))
     )
+    requeue_on_clock_jump(manager, manager.cache.lister(kind), controller.enqueue)
+
+
+def requeue_on_clock_jump(manager: Manager, objects: Lister[Any], enqueue: Callable[[Request], None]) -> None:
+    """Reconcile all objects when the clock jumps. Their requeue delays can be days long, and used the old time."""
 
     def requeue_all(_: float) -> None:
-        # The clock has jumped, and the requeue delays were computed with the old time.
-        for schedule in manager.cache.lister(kind).list():
-            controller.enqueue(Request(schedule.namespace, schedule.name))
+        for obj in objects.list():
+            enqueue(Request(obj.namespace, obj.name))
 
     if isinstance(manager.clock, ServerClock):
         manager.clock.on_jump(requeue_all)

@@ -14,7 +14,6 @@ from homelab_autoscaler.demand.idle_claims import AWAITS_ACTIVITY_CHECK, release
 from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS, build_activity_check_command, has_counters
-from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity, PowerResult
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
@@ -56,9 +55,7 @@ def _idle_wait(snapshot: SlotSnapshot) -> Condition | None:
     claim = snapshot.owning_claim
     idle = claim.condition(ClaimCondition.IDLE) if claim and claim.wants_machine else None
     is_waiting = idle is not None and idle.reason == AWAITS_ACTIVITY_CHECK and snapshot.is_running
-    if not is_waiting or snapshot.is_reclaimed:
-        return None
-    return activity.find_wait(snapshot.slot, snapshot.now)
+    return activity.find_wait(snapshot.slot, snapshot.now) if is_waiting and not snapshot.is_reclaimed else None
 
 
 def _needs_baseline(snapshot: SlotSnapshot) -> bool:
@@ -118,12 +115,10 @@ def _next_check_at(snapshot: SlotSnapshot, settings: Settings) -> datetime:
 
 def _create_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> datetime:
     """Start the check, and return when to requeue."""
-    slot, options, check = snapshot.slot, deps.options.jobs, activity.current_check(snapshot)
-    if check is not None:
-        command = build_activity_check_command(slot, check, options.driver_image())
-        deps.jobs.create_probe(
-            build_job(_job_name(slot), names.JOB_TYPE_ACTIVITY, slot, None, command, options, deps.pool_node_names())
-        )
+    if check := activity.current_check(snapshot):
+        slot = snapshot.slot
+        command = build_activity_check_command(slot, check, deps.options.jobs.driver_image())
+        deps.jobs.create_probe(deps.build_job(_job_name(slot), names.JOB_TYPE_ACTIVITY, slot, None, command))
     return deps.after_retry_interval(snapshot.now)
 
 
@@ -152,9 +147,9 @@ def _follow_job(
 def _is_script_starting(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Return whether the user's container is still starting after its check, for example during an image pull."""
     job = snapshot.unrecorded_shutdown_job
-    if job is None or job.finished or not has_check_container(job):
-        return False
-    return deps.pods.is_waiting_after_check(job, snapshot.now)
+    return bool(
+        job and not job.finished and has_check_container(job) and deps.pods.is_waiting_after_check(job, snapshot.now)
+    )
 
 
 def _is_power_off_due(snapshot: SlotSnapshot) -> bool:

@@ -6,13 +6,15 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.observation.boot import Records, current_records
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime import get_or_none
+from homelab_autoscaler.runtime import get_or_none, patch_metadata
+from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 
 if TYPE_CHECKING:
@@ -32,8 +34,25 @@ def record_boot(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResul
     # The caches may lack the operator's own startup, or have a Node that is older than the records.
     if (snapshot := deps.uncached_snapshots.read(*cached.key)) is not None:
         records, _ = _observe(deps, snapshot, get_or_none(deps.client, CoreNode, snapshot.node_name, namespace=None))
-        patch_slot_records(deps.client, deps.recorder, snapshot.slot, records.changes(snapshot.slot))
+        _store(deps, snapshot, records)
     return stop_and_requeue(deps, cached)
+
+
+def _store(deps: ControllerDependencies, snapshot: SlotSnapshot, records: Records) -> None:
+    """Write the records, and report each one that a user or a tool had removed or damaged."""
+    slot, stored = snapshot.slot, snapshot.slot.metadata.annotations
+    if changes := records.changes(slot):
+        patch_metadata(deps.client, slot, {"annotations": changes})
+    was_shut_down = names.ANNOTATION_SHUTDOWN_SEQUENCE in stored
+    was_started = was_shut_down or any(claim.status.started_at for claim in snapshot.claims)
+    for record, is_expected in ((Boot, was_started), (PowerOffCommand, was_shut_down)):
+        if (is_expected or record.annotation in stored) and record.parse(stored.get(record.annotation, "")) is None:
+            fix = f"homelab-autoscaler {'return' if snapshot.has_owner else 'keep-off'} {slot.name}"
+            message = (
+                f"annotation {record.annotation} was missing or invalid, so it was replaced with a safe value. If the "
+                f"machine now stays on without need, run `{fix}`"
+            )
+            deps.recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
 
 
 def _observe(
@@ -51,9 +70,9 @@ def _observe(
     outlasted_at = snapshot.take_back.outlasted_at(node, snapshot.now, deps.settings)
     if outlasted_at is not None and snapshot.now >= outlasted_at:
         return Records(boot, PowerOffCommand(error=command.error, failure=command.failure)), None
-    if node is None or not (command.node_before and snapshot.slot.may_suspend):
+    if node is None or not (command.last_heartbeat or (command.node_before and snapshot.slot.may_suspend)):
         return snapshot.records, outlasted_at
-    # A short sleep does not change the Node. Only its Lease shows the return, and Leases are not watched.
+    # A short sleep, or the restart of a container, does not change the Node. Only its Lease shows it. Poll that.
     poll_at = snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds)
     return current_records(snapshot, has_resumed=_has_resumed(deps, snapshot)), poll_at
 

@@ -1,7 +1,8 @@
-"""The steps that repair a slot's stored state, clean up after operations and probe its power device."""
+"""The steps that repair a slot's stored state and clean up after operations."""
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
@@ -15,7 +16,6 @@ from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, has_drain_changes
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.operation import rollback
-from homelab_autoscaler.lifecycle.probes import probe_power
 from homelab_autoscaler.lifecycle.rules import annotation_repair, conditions
 from homelab_autoscaler.lifecycle.shutdown.monitor import lost_job_changes
 from homelab_autoscaler.phase import RuleName, matching_rule
@@ -30,25 +30,19 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
-def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Finish returning a machine to the cluster if its NodeReclaim was force-deleted."""
-    changed = Restorer(deps).finish_missed_return(snapshot)
-    return stop_and_requeue(deps, snapshot) if changed else CONTINUE
+    return Restorer(deps).finish_missed_return(snapshot)
 
 
-def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
     """Remove the operator's cordon and taints from a node that has become protected, even if the slot is invalid."""
     node = snapshot.node
     writer = NodeWriter(deps.client, deps.protection.removal_reason) if snapshot.is_reclaimed else deps.node_writer
-    if node is None or snapshot.namespace_conflict or not writer.protection_reason(node):
-        return CONTINUE
-    if find_older_slot(snapshot.slot, deps.cached.slots_for_node(node.name)):
-        return CONTINUE
-    try:
-        _, error = writer.try_apply(node, cleanup_patch(node))
-    except (ConflictError, NotFoundError):
-        return CONTINUE  # The node's watch event triggers another reconcile.
-    return StepResult(deps.after_retry_interval(snapshot.now)) if error else CONTINUE
+    is_protected = node is not None and not snapshot.namespace_conflict and writer.protection_reason(node)
+    if node and is_protected and not find_older_slot(snapshot.slot, deps.cached.slots_for_node(node.name)):
+        with suppress(ConflictError, NotFoundError):  # The node's watch event triggers another reconcile.
+            writer.try_apply(node, cleanup_patch(node))  # `ErrorReporter` requeues after an error.
 
 
 def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -71,7 +65,7 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     record = snapshot.shutdown_progress
     if record.in_progress and snapshot.unrecorded_shutdown_job is None:
         # A drain alone is no shutdown. A lost Job ends now, or it would seem recent when the machine is returned.
-        annotations = ShutdownProgress.changes(snapshot.slot, record.rolled_back(record.job_name))
+        annotations = ShutdownProgress.changes(snapshot.slot, record.rolled_back())
         if snapshot.missing_shutdown_job:
             annotations = lost_job_changes(snapshot, f"Job {record.job_name} was stopped for a reclaim")
         patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
@@ -103,10 +97,8 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     has_ready_claim = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
     if settle_until is not None and not has_ready_claim:
         return result  # The machine may still be powering off.
-    was_cleared = deps.locks.clear_stale(snapshot.slot)
-    if conflict is not None and not was_cleared:
-        result |= StepResult(requeue_at=conflict.until)
-    return result
+    deps.locks.clear_stale(snapshot.slot)
+    return result | StepResult(conflict.until if conflict else None)
 
 
 def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -130,11 +122,6 @@ def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -
             return result | StepResult(requeue_at=requeue_at)  # For example, volumes have not detached yet.
     pending_shutdown.clean_up(deps, snapshot)
     return result
-
-
-def probe_power_device(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Ask the slot's power device for its state, if a probe is due."""
-    return StepResult(requeue_at=probe_power(deps, snapshot))
 
 
 def _is_drain_obsolete(snapshot: SlotSnapshot) -> bool:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import find_condition, new_condition
-from homelab_api.meta import format_time
+from homelab_api.meta import format_time, join_first
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import ClaimPhase, SlotCondition
 from homelab_api.v2alpha1.probe import ProbeState
@@ -18,26 +18,32 @@ from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import describe_requester, is_background
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.observation.identity import WRONG_MACHINE_HINT
-from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.slot.device_conflicts import creation_order, find_lost_device
-from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.taint_conflicts import conflicting_taints
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
+    from homelab_api.core import CoreNode
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.observation.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Lister
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection
     from homelab_autoscaler.slot.pod_policy import PodPolicy
 
+INDEX_PROVIDER_ID: Final = "provider-id"
+"""Index of Kubernetes Nodes by their providerID."""
 NODE_NAME_TAKEN: Final = "NodeNameTaken"
 """The reason of the InvalidSlot condition if the Node belongs to another slot."""
+
+
+def _invalid(reason: str, message: str) -> Condition:
+    return new_condition(SlotCondition.INVALID_SLOT, True, reason, message)
 
 
 def find_config_error(
@@ -48,12 +54,12 @@ def find_config_error(
     if snapshot.unsupported_spec:  # This comes first, because the other checks would see placeholder values.
         consequence = "is treated as on" if slot.spec.unsupported_reason else "is not powered on or off"
         message = f"{snapshot.unsupported_spec}, so the machine {consequence}. {UNREADABLE_FIX}"
-        return new_condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", message)
+        return _invalid("NewerSchema", message)
     if name_violation := protection.name_violation(snapshot.node_name):
         message = f"spec.kubernetesNodeName: {name_violation}. Change the name, or add a pattern"
-        return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNotAllowed", message)
+        return _invalid("NodeNotAllowed", message)
     if slot.group_conflict:
-        return new_condition(SlotCondition.INVALID_SLOT, True, "GroupLabelsDiffer", slot.group_conflict)
+        return _invalid("GroupLabelsDiffer", slot.group_conflict)
     if not slot.group:
         return new_condition(
             SlotCondition.UNKNOWN_GROUP,
@@ -79,9 +85,7 @@ def _invalid_slot_condition(
     slot = snapshot.slot
     older_slot = find_older_slot(slot, cached.slots_for_node(slot.spec.kubernetes_node_name))
     if older_slot is not None:
-        return new_condition(
-            SlotCondition.INVALID_SLOT,
-            True,
+        return _invalid(
             NODE_NAME_TAKEN,
             f'spec.kubernetesNodeName: "{slot.spec.kubernetes_node_name}" is already used by the older slot '
             f"{older_slot.namespace}/{older_slot.name}. A node can have only one slot, so change or delete one of them",
@@ -92,25 +96,20 @@ def _invalid_slot_condition(
             f"delete one of them. If the other slot no longer exists, run `kubectl label node {snapshot.node_name} "
             f"{names.LABEL_NAMESPACE}-`"
         )
-        return new_condition(SlotCondition.INVALID_SLOT, True, NODE_NAME_TAKEN, message)
+        return _invalid(NODE_NAME_TAKEN, message)
     if conflict := find_lost_device(slot, cached.slots_for_device):
-        return new_condition(SlotCondition.INVALID_SLOT, True, "DeviceTaken", str(conflict))
+        return _invalid("DeviceTaken", str(conflict))
     return _invalid_field_condition(slot, group, policy)
 
 
 def _invalid_field_condition(slot: Node, group: Group, policy: PodPolicy) -> Condition | None:
     if slot.status.probe is not None and slot.status.probe.state is ProbeState.NOT_ALLOWED:
         message = f"spec.probe: {slot.status.probe.message}"
-        return new_condition(SlotCondition.INVALID_SLOT, True, "AddressNotAllowed", message)
-    taint_conflict = next(conflicting_taints(slot, group), None)
-    if taint_conflict is not None:
-        path, problem = taint_conflict
-        return new_condition(SlotCondition.INVALID_SLOT, True, "TaintBlocksReadiness", f"{path}: {problem}")
+        return _invalid("AddressNotAllowed", message)
+    if conflict := next(conflicting_taints(slot, group), None):
+        return _invalid("TaintBlocksReadiness", ": ".join(conflict))
     violation = next(policy.violations(slot), None)
-    if violation is not None:
-        path, problem = violation
-        return new_condition(SlotCondition.INVALID_SLOT, True, "PodNotAllowed", f"{path}: {problem}")
-    return None
+    return _invalid("PodNotAllowed", ": ".join(violation)) if violation else None
 
 
 def namespace_not_prepared_condition(slot: Node) -> Condition:
@@ -119,16 +118,15 @@ def namespace_not_prepared_condition(slot: Node) -> Condition:
         f'the operator has no permission to run power Jobs in namespace "{slot.namespace}". Add the namespace to the '
         "Helm value allNamespaces.namespaces. With Kustomize, apply config/pool in that namespace"
     )
-    return new_condition(SlotCondition.INVALID_SLOT, True, "NamespaceNotPrepared", message)
+    return _invalid("NamespaceNotPrepared", message)
 
 
 def token_not_mounted_condition(slot: Node, policy: PodPolicy) -> Condition | None:
     """Return a condition if a pod of the slot names a ServiceAccount but gets no token, or None."""
-    problems = list(policy.tokens_not_mounted(slot))
-    if not problems:
-        return None
-    summary = "; ".join(f"{path}: {message}" for path, message in problems)
-    return new_condition(SlotCondition.TOKEN_NOT_MOUNTED, True, "ServiceAccountNotAllowed", summary)
+    summary = "; ".join(f"{path}: {message}" for path, message in policy.tokens_not_mounted(slot))
+    return (
+        new_condition(SlotCondition.TOKEN_NOT_MOUNTED, True, "ServiceAccountNotAllowed", summary) if summary else None
+    )
 
 
 def find_older_slot(slot: Node, node_slots: Iterable[Node]) -> Node | None:
@@ -173,18 +171,6 @@ def exhausted_condition(snapshot: SlotSnapshot, settings: Settings) -> Condition
     )
 
 
-def common_conditions(snapshot: SlotSnapshot, settings: Settings, policy: PodPolicy) -> list[Condition]:
-    """Return the conditions that every reconcile reports, regardless of what it did."""
-    changes = [
-        autoscaler_condition(snapshot),
-        exhausted_condition(snapshot, settings),
-        orphaned_shutdown_condition(snapshot),
-        token_not_mounted_condition(snapshot.slot, policy),
-        power_resolved_condition(snapshot),
-    ]
-    return [entry for entry in changes if entry is not None]
-
-
 def node_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     """Return the Observed and Usable conditions, which describe the slot's Kubernetes node."""
     known_power, message = wording.power_from_snapshot(snapshot), wording.describe_power(snapshot)
@@ -210,28 +196,34 @@ def node_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     return [observed, _with_stable_message(snapshot, usable)]
 
 
-def machine_identity_conditions(snapshot: SlotSnapshot) -> list[Condition]:
-    """Return the conditions for a node that another slot's machine registered, and for IDs that several nodes share.
+def wrong_machine_condition(snapshot: SlotSnapshot) -> Condition | None:
+    """Return a condition if another slot's machine has registered the node."""
+    problem = snapshot.identity.wrong_machine_message
+    message = f"{problem}. {WRONG_MACHINE_HINT}"
+    return new_condition(SlotCondition.WRONG_MACHINE, True, "IdentityMismatch", message) if problem else None
 
-    WrongMachine is first in the list if it applies. The caller relies on that.
-    """
-    changes = []
-    if snapshot.identity.wrong_machine_message:
-        message = f"{snapshot.identity.wrong_machine_message}. {WRONG_MACHINE_HINT}"
-        changes.append(new_condition(SlotCondition.WRONG_MACHINE, True, "IdentityMismatch", message))
-    if snapshot.identity.shared_ids_message:
-        if snapshot.identity.machine_id_shared and snapshot.is_reclaimable:
-            message = (
-                f"{snapshot.identity.shared_ids_message}, so the reclaim agent could reclaim the wrong machine. Give "
-                "each machine a unique /etc/machine-id"
-            )
-            changes.append(new_condition(SlotCondition.SHARED_MACHINE_ID, True, "DuplicateIdWithAgent", message))
-        else:
-            message = (
-                f"{snapshot.identity.shared_ids_message}, so the operator does not use that ID to identify the machine"
-            )
-            changes.append(new_condition(SlotCondition.SHARED_MACHINE_ID, True, "DuplicateId", message))
-    return changes
+
+def shared_machine_id_condition(snapshot: SlotSnapshot) -> Condition | None:
+    """Return a condition if another Ready node reports one of the node's hardware IDs."""
+    problem = snapshot.identity.shared_ids_message
+    reason, effect = "DuplicateId", "the operator does not use that ID to identify the machine"
+    if snapshot.identity.machine_id_shared and snapshot.is_reclaimable:
+        reason = "DuplicateIdWithAgent"
+        effect = "the reclaim agent could reclaim the wrong machine. Give each machine a unique /etc/machine-id"
+    return new_condition(SlotCondition.SHARED_MACHINE_ID, True, reason, f"{problem}, so {effect}") if problem else None
+
+
+def shared_provider_id_condition(node: CoreNode | None, nodes: Lister[CoreNode]) -> Condition | None:
+    """Return a condition if another node has the same providerID, for example from a cloned disk. It is immutable."""
+    same = nodes.by_index(INDEX_PROVIDER_ID, node.spec.provider_id) if node and node.spec.provider_id else []
+    if node is None or not (others := sorted(other.name for other in same if other.name != node.name)):
+        return None
+    message = (
+        f'node {node.name} has the same providerID "{node.spec.provider_id}" as node {join_first(others, 3)}, so '
+        "Cluster Autoscaler treats them as one machine. Give each kubelet a unique --provider-id (or none), then "
+        "delete the Node object and restart the kubelet"
+    )
+    return new_condition(SlotCondition.SHARED_PROVIDER_ID, True, "DuplicateId", message)
 
 
 def renamed_node_condition(snapshot: SlotSnapshot, slots_for_node: Callable[[str], Sequence[Node]]) -> Condition | None:
@@ -283,11 +275,6 @@ def power_resolved_condition(snapshot: SlotSnapshot) -> Condition | None:
         return None
     if is_abandoned(snapshot.slot):
         return new_condition(SlotCondition.POWER_UNKNOWN, False, "Abandoned", "a user set the abandon annotation")
-    shutdown_times = [
-        end
-        for job in snapshot.jobs
-        if job_type(job) == names.JOB_TYPE_SHUTDOWN and job.succeeded and (end := job_ended_at(job)) is not None
-    ]
-    if any(end >= unknown_since for end in shutdown_times):
-        return new_condition(SlotCondition.POWER_UNKNOWN, False, "ShutdownSucceeded", "a later shutdown Job succeeded")
-    return None
+    is_shut_down = snapshot.command.succeeded and (snapshot.command.at or unknown_since) >= unknown_since
+    resolved = new_condition(SlotCondition.POWER_UNKNOWN, False, "ShutdownSucceeded", "a later shutdown Job succeeded")
+    return resolved if is_shut_down else None

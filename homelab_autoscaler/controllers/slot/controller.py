@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.error_reporter import ErrorReporter
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
@@ -34,8 +33,9 @@ from homelab_autoscaler.lifecycle.operation.rollback import (
     end_grace_period_without_group,
     pause_drain,
 )
-from homelab_autoscaler.lifecycle.operation.watch import resolve_stopped_job
+from homelab_autoscaler.lifecycle.operation.watch import resolve_stopped_job, watch_job
 from homelab_autoscaler.lifecycle.powered_off import update_kept_node
+from homelab_autoscaler.lifecycle.probes import probe_power
 from homelab_autoscaler.lifecycle.startup.cancel import cancel_obsolete_startup
 from homelab_autoscaler.lifecycle.tampering import delete_tampered_jobs
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
@@ -56,7 +56,7 @@ def reconcile_slot(steps: Steps) -> bool:
         return True
     with steps.ignoring_denials():
         if not (_finish_earlier_work(steps) or _find_requests(steps) or _act(steps)):
-            steps.run(cleanup.clear_stale_lock, cleanup.clean_up_powered_off, cleanup.probe_power_device)
+            steps.run(cleanup.clear_stale_lock, cleanup.clean_up_powered_off, probe_power)
     with steps.ignoring_denials():
         steps.run(partial(activity.check_activity, result=steps.result))
     steps.run(hosts.report_unavailable_host)  # Replaces any other wait, because sources choose slots by it.
@@ -66,7 +66,7 @@ def reconcile_slot(steps: Steps) -> bool:
 
 
 def _observe(steps: Steps) -> bool:
-    """Store what has happened, and stop a Job that must not run. A misconfigured or reclaimed slot needs this too."""
+    """Store what has happened. A misconfigured or reclaimed slot needs this too."""
     return steps.run(
         pause_drain,
         boot.record_boot,
@@ -74,13 +74,14 @@ def _observe(steps: Steps) -> bool:
         pending_shutdown.sync,
         cleanup.finish_missed_return,
         delete_tampered_jobs,
-        operations.watch_unsuspended_job,
     )
 
 
 def _may_operate(steps: Steps) -> bool:
-    """Return whether the slot is valid, is not reclaimed and has at most one active claim. Otherwise only tidy up."""
+    """Stop what must not run. Return whether the slot is valid, is not reclaimed and has at most one active claim."""
     snapshot = steps.snapshot
+    with steps.ignoring_denials():
+        steps.run(watch_job)
     with steps.ignoring_denials():
         steps.run(wake.repeat_startup)  # This also deletes a wake Job that must no longer run.
         if snapshot.group is None and not snapshot.is_reclaimed:
@@ -149,10 +150,7 @@ class SlotReconciler:
             if steps.result.monitor:
                 self._monitor.track(*snapshot.key)
             _report(steps)
-        result = steps.result
-        resync = deps.settings.idle_resync
-        delay = (result.requeue_at - snapshot.now).total_seconds() if result.requeue_at else resync
-        return Result(requeue_after=max(MIN_REQUEUE_SECONDS, min(resync, delay)))
+        return deps.requeue_by(steps.result.requeue_at, snapshot.now)
 
 
 def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorReconciler) -> Callable[[Request], None]:

@@ -20,7 +20,6 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim_of_deleted_slot
-from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.slot import conditions, records
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
@@ -36,8 +35,8 @@ from homelab_autoscaler.lifecycle.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import NotFoundError, Result, get_or_none, patch_metadata
+from homelab_autoscaler.runtime.client.objects import remove_finalizer
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
-from homelab_autoscaler.slot.finalizer import without_finalizer
 from homelab_autoscaler.util.mappings import merge
 
 if TYPE_CHECKING:
@@ -79,7 +78,7 @@ def finalize(deps: ControllerDependencies, cached: SlotSnapshot) -> Result:
     for claim in snapshot.claims:
         delete_claim_of_deleted_slot(deps, claim)
     if names.FINALIZER_SLOT in slot.metadata.finalizers:
-        patch_metadata(deps.client, slot, {"finalizers": without_finalizer(slot)})
+        remove_finalizer(deps.client, slot, names.FINALIZER_SLOT)
     return Result()
 
 
@@ -107,19 +106,19 @@ def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     clear_suspended(deps, node)
 
 
-def delete_orphaned_reclaim(deps: Dependencies, request: Request, slot_missing_since: datetime) -> Result:
+def delete_orphaned_reclaim(deps: ControllerDependencies, request: Request, slot_missing_since: datetime) -> Result:
     """Delete a NodeReclaim whose slot is gone, so that it does not block a future slot of the same name.
 
     It is kept for the return grace period, because the slot may be applied again while the owner uses the machine.
     """
-    orphan = deps.snapshots.orphaned_reclaim(request.namespace, request.name)
+    orphan = deps.cached.reclaims.get(request.name, request.namespace)
     if orphan is None or orphan.deleting:
         return Result()
     now = deps.clock.now()
     orphaned_at = max(orphan.metadata.creation_timestamp or now, slot_missing_since)
     delete_at = orphaned_at + timedelta(seconds=deps.settings.return_grace)
     if now < delete_at:
-        return Result(requeue_after=max(MIN_REQUEUE_SECONDS, (delete_at - now).total_seconds()))
+        return deps.requeue_by(delete_at, now)
     if get_or_none(deps.client, Node, request.name, request.namespace) is None:  # The cache may lack a new slot.
         log.info("deleting NodeReclaim that has no slot", slot=request.name)
         with contextlib.suppress(NotFoundError):
@@ -134,9 +133,6 @@ def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> None
     machine to shut down.
     """
     slot = snapshot.slot
-    if not conditions.is_abandoned(slot) or power_unknown_since(slot):
-        return
-    claim_waits_for_shutdown = any(claim.holds_machine and not claim.wants_machine for claim in snapshot.claims)
-    if claim_waits_for_shutdown:
-        return
-    patch_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})
+    awaits_shutdown = any(claim.holds_machine and not claim.wants_machine for claim in snapshot.claims)
+    if conditions.is_abandoned(slot) and not (awaits_shutdown or power_unknown_since(slot)):
+        patch_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})

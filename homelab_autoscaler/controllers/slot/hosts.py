@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.lifecycle.rules.conditions import waiting
 from homelab_autoscaler.lifecycle.rules.hosts import find_host_problem
 from homelab_autoscaler.slot.depends_on import HOST_UNAVAILABLE
 
@@ -17,10 +16,7 @@ if TYPE_CHECKING:
 
 def report_unavailable_host(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report that the machine could not start, even if it has no claim. Claim sources then choose another slot."""
-    if snapshot.is_running or not snapshot.awaited_host:
-        return CONTINUE
-    problem = find_host_problem(snapshot, deps.request_input(snapshot))
-    if not problem:
-        return CONTINUE
-    waiting = new_condition(SlotCondition.WAITING, True, HOST_UNAVAILABLE, problem)
-    return StepResult(deps.after_retry_interval(snapshot.now), (waiting,))
+    is_waiting = not snapshot.is_running and snapshot.awaited_host
+    if is_waiting and (problem := find_host_problem(snapshot, deps.request_input(snapshot))):
+        return StepResult(deps.after_retry_interval(snapshot.now), (waiting(HOST_UNAVAILABLE, problem),))
+    return CONTINUE

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
 from homelab_autoscaler import phase
 from homelab_autoscaler.claim.deadlines import is_past_deadline, stuck_timeout
@@ -15,14 +16,13 @@ from homelab_autoscaler.controllers.slot.owner import leave_to_owner
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import publish_if_changed
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_errors import report_on
 from homelab_autoscaler.lifecycle.fsm import NodeFSM, end_operation
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
-from homelab_autoscaler.lifecycle.operation import rollback, watch
+from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, RequeueError, TransitionContext
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
@@ -36,9 +36,7 @@ from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
 from homelab_autoscaler.phase import MachineState, Operation, next_event
-from homelab_autoscaler.runtime import ApiError, ForbiddenError
-from homelab_autoscaler.slot.boot_record import cancel_startup
-from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind, read_lock
 from homelab_autoscaler.slot.power_off_command import Failure
 
@@ -59,9 +57,7 @@ _CONDITIONS_KEPT_ON_CLAIM: Final = (SlotCondition.NEEDS_HUMAN, SlotCondition.PRO
 def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Start or continue the operation that the decision table requests, if there is one."""
     operation = next_event(snapshot.decision_input())
-    if operation is None:
-        return CONTINUE
-    return _trigger(deps, TransitionContext(deps, snapshot), operation) | STOP
+    return _trigger(deps, TransitionContext(deps, snapshot), operation) | STOP if operation else CONTINUE
 
 
 def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -80,16 +76,6 @@ def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) 
             _delete_obsolete_job(deps, snapshot, job)
             result |= stop_and_requeue(deps, snapshot)
     return result
-
-
-def watch_unsuspended_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Stop a Job that must no longer send its power command. A denied request does not hold up the other steps."""
-    try:
-        return StepResult(watch.watch_job(deps, snapshot))
-    except ApiError as error:
-        if not error.is_persistent:
-            raise
-        return CONTINUE
 
 
 def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -119,19 +105,15 @@ def _record_finished_startup(
     """End the startup of a claim that no longer wants its machine with its Job's result."""
     if claim.wants_machine:
         return CONTINUE  # The Job monitor follows this startup.
-    lock_error = deps.locks.conflict(snapshot.slot)
-    if lock_error is not None:
+    if lock_error := deps.locks.conflict(snapshot.slot):
         return _report_lock(deps, snapshot, lock_error) | STOP
     if not deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
         # Recording the result releases the lock, which only its holder can do. Take the lock now, and record the
         # result in the next reconcile.
         deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)
-        return stop_and_requeue(deps, snapshot)
-    uncached_slot = deps.locks.latest_slot(snapshot.slot)
-    if read_lock(uncached_slot) != read_lock(snapshot.slot):
-        # The cache is stale. The lock could already belong to the next shutdown.
-        return stop_and_requeue(deps, snapshot)
-    end_if_finished(deps, snapshot, startup_monitor.check_job(deps, snapshot, claim, job))
+    elif read_lock(deps.locks.latest_slot(snapshot.slot)) == read_lock(snapshot.slot):
+        # With a stale cache, the lock could already belong to the next shutdown.
+        end_if_finished(deps, snapshot, startup_monitor.check_job(deps, snapshot, claim, job))
     return stop_and_requeue(deps, snapshot)
 
 
@@ -220,8 +202,6 @@ def _handle_blocked(
 def _report_block(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> None:
     """Publish the block's warning and update the claim. The slot's condition is written with its status."""
     claim = ctx.claim
-    if blocked.reason == events.REQUEST_DENIED:
-        report_on(ctx.slot, ForbiddenError(blocked.message))
     if blocked.warning:
         needs_human = blocked.condition_type == SlotCondition.NEEDS_HUMAN
         subject = claim if claim and needs_human else ctx.slot
@@ -264,10 +244,8 @@ def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, j
         return  # The Job may have run, so it counts as lost.
     if job_type(job) == names.JOB_TYPE_SHUTDOWN:
         rollback.unlock_as_aborted(deps, snapshot, job.name)
-    elif job_id := identify_job(job):
-        annotations = cancel_startup(snapshot.slot, job_id.requester_uid)
-        if annotations:
-            deps.locks.release_and_annotate(snapshot.slot, annotations)
+    else:
+        rollback.cancel_pending_shutdown(deps, snapshot, job)
 
 
 def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -276,9 +254,10 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
     if until := snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, deps.settings):
-        return StepResult(until, (conditions.earlier_shutdown_possible(until),))
+        message = "the machine was already on, but an earlier shutdown may still be in progress. The claim continues at"
+        return StepResult(until, (conditions.waiting("EarlierShutdownPossible", f"{message} {format_time(until)}"),))
     conflict = deps.locks.conflict(snapshot.slot)
-    return StepResult(conflict.until, (conditions.locked(conflict),)) if conflict else CONTINUE
+    return _report_lock(deps, snapshot, conflict) if conflict else CONTINUE
 
 
 def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

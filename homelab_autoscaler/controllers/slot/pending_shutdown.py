@@ -20,11 +20,13 @@ from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.rules import missing_kubelet, standalone
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.runtime import MergePatch, patch_metadata
+from homelab_autoscaler.runtime.client.objects import add_finalizer
 from homelab_autoscaler.slot.finalizer import with_finalizer, without_finalizer
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
@@ -38,19 +40,15 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     slot = snapshot.slot
     if standalone.is_left_on(snapshot) and not any(claim.holds_machine for claim in snapshot.claims):
         return _release_slot(deps, snapshot)
-    if snapshot.boot.claim_uid:
-        if snapshot.reclaim is not None:
-            # The owner now controls the power. Without a kubelet, the real state is unknown.
-            warning = "" if snapshot.is_running else _RECLAIMED_WARNING
-            return _drop_pending_shutdown(deps, snapshot, warning)
-        # Handle the `abandon` annotation here only if the claim is gone or has lost its finalizer, which is what
-        # `has_orphaned_shutdown` means. Otherwise the claim controller handles it.
-        if snapshot.has_orphaned_shutdown and conditions.is_abandoned(slot):
-            return _drop_pending_shutdown(deps, snapshot, warning="")
-    finalizers = with_finalizer(slot)  # None if the slot already has it.
-    if finalizers is None or not _needs_finalizer(snapshot):
+    if snapshot.boot.claim_uid and snapshot.reclaim is not None:
+        # The owner now controls the power. Without a kubelet, the real state is unknown.
+        return _drop_pending_shutdown(deps, snapshot, "" if snapshot.is_running else _RECLAIMED_WARNING)
+    # While the claim has its finalizer, the claim controller handles the `abandon` annotation.
+    if snapshot.has_orphaned_shutdown and conditions.is_abandoned(slot):
+        return _drop_pending_shutdown(deps, snapshot, warning="")
+    if names.FINALIZER_SLOT in slot.metadata.finalizers or not _needs_finalizer(snapshot):
         return CONTINUE
-    patch_metadata(deps.client, slot, {"finalizers": finalizers})
+    add_finalizer(deps.client, slot, names.FINALIZER_SLOT)
     return stop_and_requeue(deps, snapshot)
 
 
@@ -71,9 +69,8 @@ def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepRe
 
     The node is kept, because the machine may still be on. The PowerUnknown condition asks a user to check the machine.
     """
-    if next_event(snapshot.decision_input()) is not Operation.SHUTDOWN_NODE:
-        return CONTINUE
-    if snapshot.owning_claim is not None or not snapshot.has_orphaned_shutdown:
+    is_orphaned = snapshot.owning_claim is None and snapshot.has_orphaned_shutdown
+    if not is_orphaned or next_event(snapshot.decision_input()) is not Operation.SHUTDOWN_NODE:
         return CONTINUE
     unknown = missing_kubelet.why_shutdown_is_dropped(snapshot, None, deps.settings)
     return _drop_pending_shutdown(deps, snapshot, unknown.message, unknown.reason) if unknown else CONTINUE
@@ -84,30 +81,19 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
 
     If the slot is completely idle, the same write removes its finalizer.
     """
-    slot = snapshot.slot
-    annotations: dict[str, str | None] = {}
-    if snapshot.shutdown_progress.attempts:
-        annotations |= snapshot.shutdown_progress.with_attempts_reset().to_annotation()
-    metadata: dict[str, object] = {}
+    slot, progress = snapshot.slot, snapshot.shutdown_progress
+    metadata: JsonObject = {"annotations": progress.with_attempts_reset().to_annotation()} if progress.attempts else {}
     if _is_idle(snapshot) and names.FINALIZER_SLOT in slot.metadata.finalizers:
         metadata["finalizers"] = without_finalizer(slot) or None
-    if annotations:
-        metadata["annotations"] = annotations
     if metadata:
         patch_metadata(deps.client, slot, metadata)
 
 
 def _is_idle(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine is confirmed off, with no claim, Job, lock, drain or pending shutdown."""
-    if (
-        any(claim.holds_machine for claim in snapshot.claims)
-        or snapshot.unfinished_jobs()
-        or snapshot.has_pending_shutdown
-    ):
-        return False
-    if snapshot.shutdown_progress.in_progress or read_lock(snapshot.slot) is not None:
-        return False
-    return snapshot.decision_input().off_confirmed and not _needs_node_cleanup(snapshot)
+    is_held = any(claim.holds_machine for claim in snapshot.claims) or snapshot.has_pending_shutdown
+    is_busy = snapshot.unfinished_jobs() or snapshot.shutdown_progress.in_progress or read_lock(snapshot.slot)
+    return snapshot.decision_input().off_confirmed and not (is_held or is_busy or _needs_node_cleanup(snapshot))
 
 
 def _needs_node_cleanup(snapshot: SlotSnapshot) -> bool:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Node
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
-from homelab_autoscaler.lifecycle.rules.hosts import uses_host
+from homelab_autoscaler.lifecycle.rules.hosts import is_active
 from homelab_autoscaler.lifecycle.rules.user_requests import is_test_over, updated_record
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.slot import annotation_values
@@ -56,7 +56,7 @@ def _host_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[
         dependent = snapshot.related(name)
         if dependent is None or dependent.awaits_probe:
             return name in recorded.running
-        return uses_host(dependent)
+        return is_active(dependent)
 
     kept = tuple(sorted(dependents))
     return HostRecord.changes(slot, HostRecord(kept, tuple(filter(counts_as_running, kept))) if kept else None)

@@ -16,7 +16,7 @@ from homelab_api.v2alpha1.request import MAX_REQUESTS
 from homelab_autoscaler.claim.create import NewClaim, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, SCHEDULE, SOURCES, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.claim.cleanup import complete_before_boot
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.shutdown import adoptable
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch, scale_down_patch, should_disable_scale_down
@@ -62,7 +62,7 @@ def sync_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
         if _create_claim(deps, snapshot):
             return stop_and_requeue(deps, snapshot)
         due_at = deps.after_requeue_delay(snapshot.now)
-    waiting = conditions.still_requested(describe_next_claim(inputs, request))
+    waiting = conditions.waiting(conditions.STILL_REQUESTED, describe_next_claim(inputs, request))
     return result | StepResult(due_at or deps.after_retry_interval(snapshot.now), (waiting,))
 
 
@@ -145,24 +145,19 @@ def list_requests_on_claim(deps: ControllerDependencies, snapshot: SlotSnapshot)
     return deps.claim_status.set_requests(claim, [request.to_status() for request in counted]) is not claim
 
 
-def sync_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+def sync_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
     """Cordon the node during its schedule's grace period, and protect it from a scale-down while it is requested.
 
     Once the claim is released, the cordon belongs to the drain.
     """
     claim, node, group = snapshot.live_claim, snapshot.node, snapshot.group
-    if claim is None or claim.phase is not ClaimPhase.READY or node is None or group is None:
-        return CONTINUE
-    if snapshot.identity.wrong_machine_message:
-        return CONTINUE
-    counted, error = deps.request_input(snapshot).counted, None
-    with suppress(ConflictError, NotFoundError):  # The node's watch event triggers another reconcile.
-        disable = should_disable_scale_down(claim, group)
-        node, error = deps.node_writer.try_apply(node, scale_down_patch(node, disable=disable))
-        if counted and snapshot.freeze is None:
+    if not (claim and claim.phase is ClaimPhase.READY and node and group) or snapshot.identity.wrong_machine_message:
+        return
+    # The node's watch event follows a conflict, and `ErrorReporter` requeues after any other error.
+    with suppress(ConflictError, NotFoundError):
+        node, _ = deps.node_writer.try_apply(
+            node, scale_down_patch(node, disable=should_disable_scale_down(claim, group))
+        )
+        if (counted := deps.request_input(snapshot).counted) and snapshot.freeze is None:
             in_grace_period = all(request.source is SCHEDULE and not request.wakes for request in counted)
-            _, cordon_error = deps.node_writer.try_apply(
-                node, grace_cordon_patch(node, in_grace_period=in_grace_period)
-            )
-            error = error or cordon_error
-    return StepResult(deps.after_retry_interval(snapshot.now)) if error else CONTINUE
+            deps.node_writer.try_apply(node, grace_cordon_patch(node, in_grace_period=in_grace_period))

@@ -61,11 +61,19 @@ class Steps:
     def __init__(self, deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
         self._deps, self.snapshot, self.result = deps, snapshot, CONTINUE
 
-    def run(self, *steps: Callable[[ControllerDependencies, SlotSnapshot], StepResult | bool | None]) -> bool:
-        """Run the steps until one stops, and return whether one did. True from a step means `stop_and_requeue`."""
+    def run(
+        self, *steps: Callable[[ControllerDependencies, SlotSnapshot], StepResult | datetime | bool | None]
+    ) -> bool:
+        """Run the steps until one stops, and return whether one did.
+
+        A step can return a requeue time, or True for `stop_and_requeue`.
+        """
         for step in steps:
             outcome = step(self._deps, self.snapshot)
-            outcome = stop_and_requeue(self._deps, self.snapshot) if outcome is True else outcome or CONTINUE
+            if not isinstance(outcome, StepResult):
+                outcome = (
+                    stop_and_requeue(self._deps, self.snapshot) if outcome is True else StepResult(outcome or None)
+                )
             self.result |= outcome
             if outcome.stop:
                 return True

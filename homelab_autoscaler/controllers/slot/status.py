@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
@@ -49,6 +50,7 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.TOKEN_NOT_MOUNTED,
     SlotCondition.WRONG_MACHINE,
     SlotCondition.SHARED_MACHINE_ID,
+    SlotCondition.SHARED_PROVIDER_ID,
     SlotCondition.NODE_METADATA_DROPPED,
     SlotCondition.NODE_METADATA_SKIPPED,
     SlotCondition.NODE_CAPACITY_MISMATCH,
@@ -96,34 +98,35 @@ def report_node_retention(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     return result | stop_and_requeue(deps, snapshot)
 
 
-def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
+def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> None:
     """Copy the conditions that explain a delay to the active claim, and clear those that no longer apply."""
     claim = snapshot.owning_claim
     if claim is None or not claim.active:
-        return CONTINUE
+        return
     copied = for_claim(result.conditions)
     copied_types = {entry.type for entry in copied}
     cleared = [entry for entry in cleared_wait_conditions(claim) if entry.type not in copied_types]
-    try:
+    with suppress(ConflictError, NotFoundError):  # The claim's watch event triggers another reconcile.
         deps.claim_status.set_conditions(claim, *copied, *cleared)
-    except (ConflictError, NotFoundError):
-        return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now))
-    return CONTINUE
 
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Write the slot's phase and conditions: those that the steps put in `result`, and those computed here."""
     slot, freeze = snapshot.slot, snapshot.clock_freeze
-    identity_conditions = conditions.machine_identity_conditions(snapshot)
-    if snapshot.identity.wrong_machine_message:
-        wrong_machine = identity_conditions[0]  # WrongMachine is always first in the list.
-        publish_if_changed(deps, snapshot, wrong_machine, reason=wrong_machine.type)
-    changes = [
-        *result.conditions,
-        *conditions.common_conditions(snapshot, deps.settings, deps.options.pod_policy),
-        *identity_conditions,
-    ]
+    states = (
+        conditions.autoscaler_condition(snapshot),
+        conditions.exhausted_condition(snapshot, deps.settings),
+        conditions.orphaned_shutdown_condition(snapshot),
+        conditions.token_not_mounted_condition(slot, deps.options.pod_policy),
+        conditions.power_resolved_condition(snapshot),
+        conditions.shared_machine_id_condition(snapshot),
+        conditions.shared_provider_id_condition(snapshot.node, deps.cached.nodes),
+        deps.power_status.current_condition(snapshot),
+        power_mismatch_condition(slot),
+    )
+    changes = [*result.conditions, *filter(None, states)]
     warnings = (
+        conditions.wrong_machine_condition(snapshot),
         dropped_keys_condition(slot),
         missing_features_condition(slot),
         invalid_annotation_condition(snapshot),
@@ -141,9 +144,6 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     # It must not replace a NeedsHuman condition that reports another problem.
     if needs_human is not None and all(entry.type != needs_human.type for entry in changes):
         changes.append(needs_human)
-    power_conditions = (deps.power_status.current_condition(snapshot), power_mismatch_condition(slot))
-    changes += [entry for entry in power_conditions if entry]
-
     reported = {entry.type for entry in changes}
     # With a power driver, the Power condition is kept even if this reconcile has no new value for it.
     managed = _MANAGED_CONDITIONS if slot.spec.power else (*_MANAGED_CONDITIONS, SlotCondition.POWER)

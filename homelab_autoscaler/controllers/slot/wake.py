@@ -19,7 +19,6 @@ from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import blocks_repeated_startup, first_blocker
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import Operation, next_event
@@ -93,9 +92,7 @@ def _replace_job(deps: ControllerDependencies, snapshot: SlotSnapshot, finished:
     command = build_power_command(slot, PowerAction.ON, options.driver_image(), keep_relay_on=True)
     if command.request and has_harmless_startup(slot) and not uses_wake_on_lan(slot):
         command = replace(command, request=replace(command.request, timeout_seconds=_DEVICE_TIMEOUT_SECONDS))
-    deps.jobs.create_probe(
-        build_job(_job_name(slot), names.JOB_TYPE_WAKE, slot, None, command, options, deps.pool_node_names())
-    )
+    deps.jobs.create_probe(deps.build_job(_job_name(slot), names.JOB_TYPE_WAKE, slot, None, command))
 
 
 def _job_name(slot: Node) -> str:

@@ -2,7 +2,7 @@
 
 `ShutdownDrainer.step` evicts the pods, `wait_for_volumes` waits for their volumes to detach, and `remaining_work`
 verifies the drain just before the power command. A machine is not powered off until its Node is unschedulable and
-empty, or the drain was forced. `drain_policy.py` decides when that happens. The drain's start is stored on the slot, so
+empty, or the drain was forced. `policy.py` decides when that happens. The drain's start is stored on the slot, so
 API denials and manual changes to the Node cannot postpone its timeout. See docs/design/crash-safety.md.
 """
 
@@ -99,9 +99,11 @@ class ShutdownDrainer:
             return f"node {snapshot.node_name} is not cordoned"
         pods, list_error = self._list_pods(snapshot)
         pod_names = [f"{pod.namespace}/{pod.name}" for pod in pods_to_wait_for(snapshot, pods)]
-        if not pod_names:
-            return list_error
-        return f"node {snapshot.node_name} still has pods: {join_first(pod_names, _MAX_LISTED)}"
+        return (
+            f"node {snapshot.node_name} still has pods: {join_first(pod_names, _MAX_LISTED)}"
+            if pod_names
+            else list_error
+        )
 
     def is_disturbed(self, snapshot: SlotSnapshot) -> bool:
         """Return whether a drained Node has been uncordoned or has a pod that is not terminating. Writes nothing."""
@@ -122,9 +124,8 @@ class ShutdownDrainer:
         if snapshot.shutdown_progress.drain_forced_at is not None or snapshot.now < drain_deadline(snapshot):
             return False
         pods, list_error = self._list_pods(snapshot)
-        if not list_error and not pods_to_wait_for(snapshot, pods):
-            return False
-        return forces_on_timeout(snapshot, None if list_error else pods)
+        is_unfinished = bool(list_error or pods_to_wait_for(snapshot, pods))
+        return is_unfinished and forces_on_timeout(snapshot, None if list_error else pods)
 
     def step(
         self,
@@ -234,9 +235,8 @@ class ShutdownDrainer:
 
     def _wait_for_exit(self, snapshot: SlotSnapshot, forced_at: datetime) -> DrainWait | None:
         """Give deleted pods some time to exit before a power driver, which may remove power within a second, runs."""
-        if snapshot.slot.spec.shutdown_pod_spec is not None or skips_waits(snapshot):
-            return None
-        if not forced_at <= snapshot.now < forced_at + timedelta(seconds=self._settings.forced_pod_wait):
+        is_recent = forced_at <= snapshot.now < forced_at + timedelta(seconds=self._settings.forced_pod_wait)
+        if not is_recent or snapshot.slot.spec.shutdown_pod_spec is not None or skips_waits(snapshot):
             return None
         return DrainWait(snapshot.now + timedelta(seconds=self._settings.drain_interval))
 

@@ -1,7 +1,7 @@
 """Evicts or deletes the pods on a Node, in steps that do not block a reconcile for long.
 
 DaemonSet pods, mirror pods and finished pods are skipped. `PodEvictor.step` respects PodDisruptionBudgets, and
-`PodEvictor.force` does not. `drain.py` decides which one applies.
+`PodEvictor.force` does not. `policy.py` decides which one applies.
 
 The ejection in a reclaim (`PodEvictor.eject`) deletes the pods immediately and ignores PodDisruptionBudgets.
 
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from contextvars import copy_context
 from dataclasses import dataclass
 from datetime import timedelta
@@ -132,9 +133,7 @@ def is_overdue(pod: Pod, now: datetime) -> bool:
 
 def _is_pdb_violation(error: ApiError) -> bool:
     """Return whether a 429 response comes from a PodDisruptionBudget and not from API server load shedding."""
-    if not isinstance(error, TooManyRequestsError):
-        return False
-    return error.disruption_budget or "budget" in error.message.lower()
+    return isinstance(error, TooManyRequestsError) and (error.disruption_budget or "budget" in error.message.lower())
 
 
 class PodEvictor:
@@ -172,8 +171,7 @@ class PodEvictor:
         if self._is_protected(node_name):
             return EvictionProgress(blocking_pods=(_PROTECTED,), all_denied=True)
         step_deadline = self._clock.monotonic() + self._step_seconds
-        blocking = []
-        denied_count = 0
+        blockers: dict[str, _PodBlocker] = {}
         # Start at a different pod each time, so that pods blocked by a PodDisruptionBudget do not use up every step.
         step_number = int((self._clock.now() - started_at).total_seconds() / self._step_seconds)
         offset = step_number % len(remaining)
@@ -181,15 +179,13 @@ class PodEvictor:
             if self._clock.monotonic() >= step_deadline:
                 break
             blocker = _PodBlocker(kept[pod.uid]) if pod.uid in kept else None
-            blocker = blocker or (self._check_terminating(pod) if pod.deleting else self._evict(pod))
-            if blocker is None:
-                continue
-            blocking.append(f"{pod.namespace}/{pod.name}: {blocker.reason}")
-            if blocker.is_denied:
-                denied_count += 1
-        evictable_count = sum(not pod.deleting for pod in remaining)
-        all_denied = denied_count > 0 and denied_count == evictable_count
-        return EvictionProgress(blocking_pods=tuple(sorted(blocking)), all_denied=all_denied)
+            if blocker := blocker or (self._check_terminating(pod) if pod.deleting else self._evict(pod)):
+                blockers[f"{pod.namespace}/{pod.name}"] = blocker
+        denied_count = sum(blocker.is_denied for blocker in blockers.values())
+        return EvictionProgress(
+            blocking_pods=tuple(sorted(f"{name}: {blocker.reason}" for name, blocker in blockers.items())),
+            all_denied=0 < denied_count == sum(not pod.deleting for pod in remaining),
+        )
 
     def eject(self, node: CoreNode, keep: Callable[[Pod], bool], force_after: timedelta) -> list[str]:
         """Delete all pods immediately for a reclaim, ignoring PodDisruptionBudgets.
@@ -211,7 +207,6 @@ class PodEvictor:
         remaining, incomplete = self.remaining_pods(
             node.name, lambda pod: needs_ejection(pod) and not keep(pod), resume=True
         )
-        may_force = node.is_ready
         now = self._clock.now()
         deletions: list[tuple[Pod, int]] = []  # Each pod with its grace period in seconds.
         for pod in remaining:
@@ -219,7 +214,7 @@ class PodEvictor:
             # An earlier drain may have evicted the pod with its full grace period. A second delete shortens it.
             if grace_ends_at is None or (grace_ends_at - now).total_seconds() > _SHORT_GRACE_SECONDS:
                 deletions.append((pod, 1))
-            elif may_force and now >= grace_ends_at + force_after:
+            elif node.is_ready and now >= grace_ends_at + force_after:
                 deletions.append((pod, 0))
         if deletions and not self._is_protected(node.name):
             self._delete_concurrently(deletions)
@@ -231,21 +226,20 @@ class PodEvictor:
         workers = min(_MAX_CONCURRENT_DELETES, len(deletions))
         with ThreadPoolExecutor(workers, thread_name_prefix="eject") as executor:
             # Threads do not inherit context variables, which attribute a denied request to this reconcile's slot.
-            futures = [
-                executor.submit(copy_context().run, self._delete_with_grace, pod, grace) for pod, grace in deletions
-            ]
+            futures = [executor.submit(copy_context().run, self._delete, pod, grace) for pod, grace in deletions]
             for future in futures:
                 future.result()
 
-    def _delete_with_grace(self, pod: Pod, grace: int) -> None:
-        """Delete one pod. An error response is ignored, so that it does not affect the other pods."""
+    def _delete(self, pod: Pod, grace: int | None = None) -> str:
+        """Delete one pod. Return the message of an error response, or "", so that it does not affect the other pods."""
         try:
-            self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=grace)
-        except (NotFoundError, ConflictError):  # The pod is gone, or a new pod has its name.
-            return
+            with suppress(NotFoundError, ConflictError):  # The pod is gone, or a new pod has its name.
+                self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=grace)
         except ApiError as error:
             if not error.status:  # There was no HTTP response.
                 raise
+            return error.message
+        return ""
 
     def _evict(self, pod: Pod) -> _PodBlocker | None:
         """Request the pod's eviction. Return None if it was accepted or the pod is gone."""
@@ -284,14 +278,5 @@ class PodEvictor:
         if pod.deleting:
             blocker = self._check_terminating(pod)
             return "" if blocker is None else f", {blocker.reason}"
-        if self._evict(pod) is None:
-            return ""
-        try:
-            self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid)
-        except (NotFoundError, ConflictError):
-            return ""
-        except ApiError as error:
-            if not error.status:  # There was no HTTP response.
-                raise
-            return f", and its deletion was denied: {error.message}"
-        return ""
+        error = self._delete(pod) if self._evict(pod) else ""
+        return error and f", and its deletion was denied: {error}"

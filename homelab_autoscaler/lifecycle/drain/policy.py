@@ -59,13 +59,8 @@ def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
     if current_drain_start(snapshot) is None:
         return requested
     recorded = snapshot.shutdown_progress.drain_timeout  # None if the drain is using the pool's timeout.
-    if requested is None:
-        return recorded
-    in_effect = recorded
-    if in_effect is None and snapshot.group is not None:
-        in_effect = snapshot.group.spec.drain.timeout
-    would_extend_drain = in_effect is not None and requested > in_effect
-    return recorded if would_extend_drain else requested
+    in_effect = _pool_drain_spec(snapshot).timeout if recorded is None else recorded
+    return recorded if requested is None or requested > in_effect else requested
 
 
 def effective_drain_spec(snapshot: SlotSnapshot) -> Drain:
@@ -122,7 +117,9 @@ def find_evicted_once(snapshot: SlotSnapshot, pods: Sequence[Pod], started_at: d
     known = snapshot.shutdown_progress.evicted_once if is_cordoned or not snapshot.needs_drain else ()
     uids = dict.fromkeys(known)
     for pod in pods:
-        may_return = drain_toleration(pod) or (is_cordoned and _is_created_since(pod, started_at))
+        may_return = drain_toleration(pod) or (
+            is_cordoned and (pod.metadata.creation_timestamp or started_at) >= started_at
+        )
         if may_return and not pod.deleting and _workload_id(pod) not in known:
             siblings = (other.uid for other in pods if _workload_id(other) == _workload_id(pod))
             uids |= dict.fromkeys((*siblings, _workload_id(pod)))
@@ -149,10 +146,6 @@ def drain_toleration(pod: Pod) -> str:
 def _workload_id(pod: Pod) -> str:
     """Return what a pod shares with its replacement: its controller's UID, or else its name."""
     return owner_uid(pod) if pod.metadata.controller_owner() else f"{pod.namespace}/{pod.name}"[-_MAX_ID_LENGTH:]
-
-
-def _is_created_since(pod: Pod, at: datetime) -> bool:
-    return (pod.metadata.creation_timestamp or at) >= at
 
 
 def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> bool:

@@ -7,14 +7,14 @@ stopped. The Node is kept that long, because the VolumeAttachments refer to it.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-import structlog
-
 from homelab_api.core import PersistentVolumeClaim, Pod, VolumeAttachment
 from homelab_autoscaler.lifecycle.drain.eviction import OBJECT_NAME, list_unfinished_pods, needs_eviction
-from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime.errors import suppress_denial
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_autoscaler.runtime import Client
 
-log = structlog.get_logger(__name__)
 
 _MAX_PVC_READS: Final = 100
 """A pod can name thousands of PVCs. The volumes of those that are not read are awaited until the wait times out."""
@@ -40,14 +39,10 @@ class VolumeReader:
         VolumeAttachments have no field selector for the Node, so all of them are listed. If the list is denied, the
         result is None, so that the shutdown can continue. `ErrorReporter` reports the denial.
         """
-        try:
+        with suppress_denial():
             attachments = self._client.list(VolumeAttachment).items
-        except ApiError as error:
-            if not error.refused:
-                raise
-            log.warning("cannot list VolumeAttachments", node=node.name, error=error.message)
-            return None
-        return sorted(attachment.volume for attachment in attachments if attachment.spec.node_name == node.name)
+            return sorted(attachment.volume for attachment in attachments if attachment.spec.node_name == node.name)
+        return None
 
     def awaiting_detach(self, node: CoreNode) -> list[str]:
         """Return the attached volumes that should detach, leaving out those of pods that stay on the Node."""
@@ -67,10 +62,5 @@ class VolumeReader:
         """Yield the names of the pods' PersistentVolumes. Skip a PVC that is missing or may not be read."""
         claims = ((pod.namespace, name) for pod in pods for name in pod.pvc_names if OBJECT_NAME.fullmatch(name))
         for namespace, name in islice(claims, _MAX_PVC_READS):
-            try:
+            with suppress_denial(), suppress(NotFoundError):
                 yield self._client.get(PersistentVolumeClaim, name, namespace).spec.volume_name
-            except NotFoundError:
-                continue
-            except ApiError as error:
-                if not error.refused:
-                    raise

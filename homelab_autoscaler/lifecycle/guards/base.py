@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum, auto
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Group, Node, SlotCondition
@@ -79,16 +79,6 @@ class Blocked:
         return (new_condition(self.condition_type, True, self.reason, self.message),) if self.condition_type else ()
 
 
-class DeniedJob(NamedTuple):
-    """A shutdown Job that was rolled back because the API server denied it or a request that starts it."""
-
-    claim_uid: str
-    at: datetime
-    message: str
-    off_orders: frozenset[str] = frozenset()
-    """The slot's `off_orders` when a shutdown was denied."""
-
-
 class Mounts:
     """What mounts the shares of a standalone machine. This base class finds nothing."""
 
@@ -118,10 +108,6 @@ class OperatorState(SourceState):
         """Return the snapshot of a node's slot, or None if it has no slot."""
         return None
 
-    def has_slot_for(self, _node_name: str, /) -> bool:
-        """Return whether any slot has this name as its `kubernetesNodeName`."""
-        return True
-
     def contested_device(self, _slot: Node, _operation: Operation, /) -> DeviceConflict | FormerConflict | None:
         """Return a conflict over a power device that forbids the operation, or None."""
         return None
@@ -132,10 +118,6 @@ class OperatorState(SourceState):
 
     def other_controller(self, _now: datetime, /) -> str | None:
         """Return a message about a running controller of another project that acts on slots, or None."""
-        return None
-
-    def denied_job(self, _snapshot: SlotSnapshot, /) -> DeniedJob | None:
-        """Return the slot's last Job that was rolled back because of a denial, or None."""
         return None
 
     def lock_conflict(self, _slot: Node, /) -> LockHeldError | None:
@@ -180,6 +162,11 @@ class GuardInput:
     def request_input(self) -> RequestInput:
         """The input for finding the machine's requests."""
         return RequestInput(self.snapshot, self.settings, self.operator)
+
+    @property
+    def retry_at(self) -> datetime:
+        """When to check again for a change that may cause no watch event."""
+        return self.after(self.settings.retry_interval)
 
     def after(self, seconds: float) -> datetime:
         """Return the time that is this many seconds after the snapshot was read."""

@@ -3,21 +3,14 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import Final
 
-from homelab_api.conditions import sanitize_message
 from homelab_api.driver_catalog import is_relay
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
-
-_DENIED_DRAIN_PAUSE: Final = timedelta(hours=6)
-_MAX_DENIAL_LENGTH: Final = 320
-"""Leaves room for the fix in the message of the condition `RequestDenied`."""
 
 
 def reclaimed(inputs: GuardInput) -> Blocked | None:
@@ -34,7 +27,7 @@ def invalid_slot(inputs: GuardInput) -> Blocked | None:
     message = snapshot.unsupported_spec or snapshot.slot.group_conflict or snapshot.namespace_conflict or name_violation
     if message:
         return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL)
-    other, until = inputs.operator.other_controller(snapshot.now), inputs.after(inputs.settings.retry_interval)
+    other, until = inputs.operator.other_controller(snapshot.now), inputs.retry_at
     return Blocked("AnotherController", other, until, Effect.PAUSE) if other else None
 
 
@@ -43,7 +36,7 @@ def unobserved(inputs: GuardInput) -> Blocked | None:
     snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
     is_startup = inputs.operation is Operation.START_NODE
     hosts = map(snapshot.related, snapshot.slot.spec.depends_on) if is_startup else ()
-    may_be_wanted = not is_startup and group and group.spec.wake_on_demand and not snapshot.off_orders
+    may_be_wanted = not is_startup and group and group.spec.wake_on_demand and not snapshot.is_kept_from_pods
     if any(machine and machine.awaits_probe for machine in (snapshot, *hosts)):
         subject = "the probe's result"
     elif group and group.spec.ups and not operator.has_checked_ups(group):
@@ -78,8 +71,9 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
 
 def frozen(inputs: GuardInput) -> Blocked | None:
     """A freeze stops all power actions in a pool."""
-    freeze = inputs.snapshot.freeze
-    return Blocked.from_condition(conditions.frozen(freeze), freeze.until, Effect.PAUSE) if freeze else None
+    if (freeze := inputs.snapshot.freeze) is None:
+        return None
+    return Blocked(freeze.cause, freeze.describe("The machine is not powered on or off"), freeze.until, Effect.PAUSE)
 
 
 def shared_device(inputs: GuardInput) -> Blocked | None:
@@ -90,35 +84,11 @@ def shared_device(inputs: GuardInput) -> Blocked | None:
     return Blocked(
         events.DEVICE_SHARED,
         f"{conflict.path}: {conflict.problem}, so a power command could reach the wrong machine. {conflict.fix}",
-        inputs.after(inputs.settings.retry_interval),
+        inputs.retry_at,
         Effect.CANCEL,
         SlotCondition.NEEDS_HUMAN,
         warning=events.DEVICE_SHARED,
     )
-
-
-def api_denied(inputs: GuardInput) -> Blocked | None:
-    """Back off before creating another Job after the API server denied one."""
-    snapshot, denied = inputs.snapshot, inputs.operator.denied_job(inputs.snapshot)
-    if denied is None or inputs.job or denied.claim_uid != inputs.claim_uid:
-        return None
-    if snapshot.off_orders - denied.off_orders:
-        return None  # A new keep-off, `--force`, kill switch or power cut gets one try at once.
-    until = denied.at + timedelta(seconds=inputs.settings.idle_resync)
-    message = f"the API server denied the last Job: {sanitize_message(denied.message, _MAX_DENIAL_LENGTH)}"
-    # Only a real Job shows whether it may be started, which takes another drain. A rollback clears `job_name`.
-    is_repeat = not snapshot.shutdown_progress.job_name
-    may_evict = snapshot.now >= denied.at + _DENIED_DRAIN_PAUSE
-    if is_repeat and not may_evict and snapshot.needs_drain and not inputs.operator.is_node_empty(snapshot.node_name):
-        until = inputs.after(inputs.settings.idle_resync)
-        message += (
-            f". The shutdown is retried when the node is empty, at {format_time(denied.at + _DENIED_DRAIN_PAUSE)}, or "
-            "when the operator restarts"
-        )
-        if snapshot.keep_off is None:
-            message += f". To retry now, run `homelab-autoscaler keep-off {snapshot.slot.name}`"
-    blocked = Blocked.without_condition(events.REQUEST_DENIED, message, Effect.CANCEL, until)
-    return blocked if denied.at <= snapshot.now < until else None
 
 
 def locked(inputs: GuardInput) -> Blocked | None:

@@ -11,7 +11,7 @@ from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.drain.eviction import is_node_empty
-from homelab_autoscaler.lifecycle.guards.base import DeniedJob, OperatorState
+from homelab_autoscaler.lifecycle.guards.base import OperatorState
 from homelab_autoscaler.lifecycle.other_controllers import HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown
 from homelab_autoscaler.lifecycle.rules.mass_failure import pool_claims
@@ -56,7 +56,6 @@ class _Readers(Protocol):
     protection: NodeProtection
     snapshots: CachedSnapshotReader
     uncached_snapshots: UncachedSnapshotReader
-    denied_jobs: dict[tuple[str, str], DeniedJob]
     locks: SlotLocks
 
 
@@ -107,19 +106,10 @@ class RunningOperatorState(OperatorState):
         cached = self._deps.cached
         return pool_claims(node_slots(cached.slots_of_pool(slot.namespace, slot.group)), cached.claims)
 
-    def other_slots_for_node(self, slot: Node, /) -> Sequence[Node]:
-        """Look the Node name up in the cache."""
-        slots = self._deps.cached.slots_for_node(slot.spec.kubernetes_node_name)
-        return [other for other in slots if other.uid != slot.uid]
-
     def node_snapshot(self, node_name: str, /) -> SlotSnapshot | None:
         """Read the snapshot from the cache."""
         slot = self._deps.cached.oldest_slot_for_node(node_name)
         return self._deps.snapshots.read(slot.namespace, slot.name) if slot else None
-
-    def has_slot_for(self, node_name: str, /) -> bool:
-        """Look the Node name up in the cache."""
-        return bool(self._deps.cached.slots_for_node(node_name))
 
     def contested_device(self, slot: Node, operation: Operation, /) -> DeviceConflict | FormerConflict | None:
         """Compare the slot's devices with those of all other slots.
@@ -148,10 +138,6 @@ class RunningOperatorState(OperatorState):
     def other_controller(self, now: datetime, /) -> str | None:
         """Read that controller's Lease."""
         return self._previous_controller.describe_active_controller(now)
-
-    def denied_job(self, snapshot: SlotSnapshot, /) -> DeniedJob | None:
-        """Look up the Job in memory. A restart of the operator clears the entry."""
-        return self._deps.denied_jobs.get(snapshot.key)
 
     def lock_conflict(self, slot: Node, /) -> LockHeldError | None:
         """Compare the lock with this process's identity and Lease."""

@@ -9,11 +9,12 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.guards.common import api_denied, shared_device
+from homelab_autoscaler.lifecycle.guards.common import shared_device
 from homelab_autoscaler.lifecycle.jobs.client import power_request_of
 from homelab_autoscaler.lifecycle.observation.identity import WRONG_MACHINE_HINT
-from homelab_autoscaler.lifecycle.rules import activity, conditions, missing_kubelet
+from homelab_autoscaler.lifecycle.rules import activity, missing_kubelet
 from homelab_autoscaler.lifecycle.rules.attempts import can_reuse_sequence, next_shutdown_attempt
+from homelab_autoscaler.lifecycle.rules.conditions import STILL_REQUESTED
 from homelab_autoscaler.lifecycle.rules.mass_failure import detect_mass_failure
 from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON, NO_SHUTDOWN, why_left_on
@@ -58,18 +59,12 @@ def too_many_failures(inputs: GuardInput) -> Blocked | None:
     return mass_failure(inputs) or keeps_restarting(inputs) or flapping(inputs) or attempts_exhausted(inputs)
 
 
-def job_refused(inputs: GuardInput) -> Blocked | None:
-    """Back off after a shutdown Job that the API server denied, or that changed nothing."""
-    return api_denied(inputs) or retry_backoff(inputs)
-
-
 def still_requested(inputs: GuardInput) -> Blocked | None:
     """A machine that is wanted gets a new claim instead of a shutdown, except one power cycle after a failed boot."""
     request = find_next_request(inputs.request_input)
     if request is None:
         return None
-    waiting = conditions.still_requested(describe_next_claim(inputs.request_input, request))
-    return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval))
+    return Blocked(STILL_REQUESTED, describe_next_claim(inputs.request_input, request), inputs.retry_at)
 
 
 def kept_on(inputs: GuardInput) -> Blocked | None:
@@ -111,9 +106,11 @@ def never_used(inputs: GuardInput) -> Blocked | None:
         default=None,
     )
     until = wait_start + timedelta(seconds=inputs.settings.never_used_wait) if wait_start else snapshot.now
-    if snapshot.now >= until:
-        return None
-    return Blocked.from_condition(conditions.never_used(snapshot.slot.name, until), until)
+    message = (
+        f"the machine is on but has never been claimed, so it will be powered off at {format_time(until)}. To keep it "
+        f"on, run `homelab-autoscaler claim {snapshot.slot.name}`"
+    )
+    return Blocked("NeverClaimed", message, until) if snapshot.now < until else None
 
 
 def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
@@ -121,7 +118,7 @@ def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
     if not inputs.snapshot.boot.is_owners or not inputs.snapshot.is_running:
         return None
     message = "the machine's owner powered it on, so it stays on and is reclaimed after the drain"
-    return Blocked(events.POWERED_ON_BY_OWNER, message, inputs.after(inputs.settings.retry_interval))
+    return Blocked(events.POWERED_ON_BY_OWNER, message, inputs.retry_at)
 
 
 def unreachable(inputs: GuardInput) -> Blocked | None:
@@ -133,13 +130,15 @@ def unreachable(inputs: GuardInput) -> Blocked | None:
     if not snapshot.must_respond_for_shutdown or snapshot.heartbeat_lost is False:
         if not snapshot.is_unreachable_after_use:
             return never_booted(inputs)
-        message = "the machine was in use before it stopped responding, so it gets no power-off"
+        message = (
+            "the machine was in use before it stopped responding, so it gets no power-off. If it is hung, restart it "
+            "manually"
+        )
     elif snapshot.has_owner:
         message = "the machine has an owner, so it is powered off only if its kubelet sends a heartbeat"
     # Cancelling also uncordons the Node, which must not happen to a kept Node that an earlier shutdown has cordoned.
     must_abort = snapshot.heartbeat_lost and snapshot.shutdown_progress.in_progress
-    until = inputs.after(inputs.settings.retry_interval)
-    return Blocked(reason, message, until, Effect.CANCEL if must_abort else Effect.DELAY)
+    return Blocked(reason, message, inputs.retry_at, Effect.CANCEL if must_abort else Effect.DELAY)
 
 
 def recovering(inputs: GuardInput) -> Blocked | None:
@@ -166,18 +165,21 @@ def unseen_boot(inputs: GuardInput) -> Blocked | None:
 def mass_failure(inputs: GuardInput) -> Blocked | None:
     """Delay automatic shutdowns while much of the pool is unreachable. Deleting an active claim bypasses the delay."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    if claim is not None and claim.active:
-        return None
     failure = detect_mass_failure(inputs.operator.pool_claims(snapshot.slot), inputs.settings)
-    if failure is None or snapshot.now >= failure.until:
+    if failure is None or snapshot.now >= failure.until or (claim is not None and claim.active):
         return None
-    return Blocked.from_condition(conditions.mass_failure_suspected(failure.until), failure.until)
+    message = (
+        "many machines of the pool stopped responding together, which may be a network outage. Automatic shutdowns "
+        f"are delayed until {format_time(failure.until)}, or until half of the machines are back"
+    )
+    return Blocked("MassFailure", message, failure.until)
 
 
 def return_grace(inputs: GuardInput) -> Blocked | None:
     """Keep a machine on for a while after its owner returned it. They may still be sitting at it."""
     until = inputs.snapshot.return_grace_until
-    return Blocked.from_condition(conditions.return_grace(until), until) if until else None
+    message = "the owner returned the machine. Without a claim, it stays on until"
+    return Blocked("ReturnGrace", f"{message} {format_time(until)}", until) if until else None
 
 
 def never_booted(inputs: GuardInput) -> Blocked | None:
@@ -188,9 +190,8 @@ def never_booted(inputs: GuardInput) -> Blocked | None:
     claim = inputs.snapshot.owning_claim
     if claim is None or not inputs.snapshot.never_booted_and_unreachable(claim):
         return None
-    until = inputs.after(inputs.settings.retry_interval)
     return Blocked.without_condition(
-        "Unreachable", "the machine never booted and cannot be reached", Effect.DELAY, until
+        "Unreachable", "the machine never booted and cannot be reached", Effect.DELAY, inputs.retry_at
     )
 
 
@@ -229,14 +230,14 @@ def _address_of_node(inputs: GuardInput) -> Blocked | None:
         f"spec.probe: the address belongs to node {node.name}, so the machine is not powered off. Correct the "
         f"address, or replace spec.probe with kubernetesNodeName: {node.name}"
     )
-    until = inputs.after(inputs.settings.retry_interval)
-    return Blocked("NodeProtected", message, until, Effect.CANCEL, SlotCondition.PROTECTED, events.NODE_PROTECTED)
+    return Blocked(
+        "NodeProtected", message, inputs.retry_at, Effect.CANCEL, SlotCondition.PROTECTED, events.NODE_PROTECTED
+    )
 
 
 def retry_backoff(inputs: GuardInput) -> Blocked | None:
     """Wait before repeating a Job that changed nothing. A request can take the machine back in the meantime."""
-    snapshot, record = inputs.snapshot, inputs.snapshot.command
-    refused_at = snapshot.command.refused_at
+    snapshot, record, refused_at = inputs.snapshot, inputs.snapshot.command, inputs.snapshot.command.refused_at
     if refused_at is None or not snapshot.is_running:
         return None
     until = refused_at + timedelta(seconds=_retry_delay(snapshot, inputs.settings))
@@ -288,19 +289,21 @@ def flapping(inputs: GuardInput) -> Blocked | None:
         f"the machine was shut down too often ({len(record.recent_shutdown_times)} within {window}), so shutdowns are "
         f"paused until {format_time(until)}. Check what keeps claiming it or powering it on"
     )
-    reason = events.POWER_FLAPPING
-    return Blocked(reason, message, until, condition_type=SlotCondition.POWER_FLAPPING, warning=reason)
+    return Blocked(
+        events.POWER_FLAPPING,
+        message,
+        until,
+        condition_type=SlotCondition.POWER_FLAPPING,
+        warning=events.POWER_FLAPPING,
+    )
 
 
 def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
     """Pause after too many shutdown Jobs in a row have left the machine on."""
     slot, last_error = inputs.snapshot.slot, inputs.snapshot.command.error
-    attempt_or_retry_at = next_shutdown_attempt(inputs.snapshot, inputs.settings)
-    if isinstance(attempt_or_retry_at, int):
-        return None  # An attempt is left.
-    if _has_begun(inputs):
+    until = next_shutdown_attempt(inputs.snapshot, inputs.settings)
+    if isinstance(until, int) or _has_begun(inputs):  # A number means that an attempt is left.
         return None
-    until = attempt_or_retry_at
     detail = f" ({last_error})" if last_error else ""
     suspect = "spec.shutdownPodSpec" if slot.spec.shutdown_pod_spec else "spec.power"
     message = (

@@ -39,11 +39,15 @@ def already_running(inputs: GuardInput) -> Blocked | None:
     snapshot = inputs.snapshot
     if found_machine_running(snapshot) or cordon_pause_end(snapshot) is not None:
         pause = PausedTimers.read_active(snapshot.owning_claim, snapshot.now)
-        return Blocked.from_condition(conditions.node_not_ready(snapshot.node_name), pause.until if pause else None)
+        message = (
+            f"Node {snapshot.node_name} is not Ready, but the machine is running or rebooting, so it is not powered "
+            "on. The claim waits until the kubelet has been gone for one boot window. Check `kubectl describe node "
+            f"{snapshot.node_name}`."
+        )
+        return Blocked("NodeNotReady", message, pause.until if pause else None)
     if inputs.is_job_unsuspended or earlier_boot_deadline(snapshot, inputs.settings) is None:
         return None
-    until = inputs.after(inputs.settings.retry_interval)
-    return replace(Blocked.from_condition(conditions.earlier_startup_running(), until), is_throttled=True)
+    return replace(Blocked.from_condition(conditions.earlier_startup_running(), inputs.retry_at), is_throttled=True)
 
 
 def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
@@ -66,7 +70,7 @@ def machine_in_doubt(inputs: GuardInput) -> Blocked | None:
     """
     snapshot, other_name = inputs.snapshot, inputs.snapshot.identity.other_node_name
     may_run_under_other_name = other_name and snapshot.node is not None and not snapshot.shutdown_succeeded_since_boot
-    if not may_run_under_other_name or inputs.operator.has_slot_for(other_name):
+    if not may_run_under_other_name or inputs.operator.protection.slots_for_node(other_name):
         return shared_device(inputs)
     until = inputs.after(inputs.settings.monitor_poll)
     return Blocked.without_condition(
@@ -76,7 +80,7 @@ def machine_in_doubt(inputs: GuardInput) -> Blocked | None:
 
 def host_not_ready(inputs: GuardInput) -> Blocked | None:
     """Start a machine only while each slot in its `spec.dependsOn` is usable and has a ready claim."""
-    snapshot, until = inputs.snapshot, inputs.after(inputs.settings.retry_interval)
+    snapshot, until = inputs.snapshot, inputs.retry_at
     if not snapshot.awaited_host:
         return None
     if problem := find_host_problem(snapshot, inputs.request_input):
@@ -87,5 +91,4 @@ def host_not_ready(inputs: GuardInput) -> Blocked | None:
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
     """Respect the boot limit of the slot's electrical circuit."""
     wait = inputs.operator.circuit_wait(inputs.snapshot) if inputs.snapshot.slot.spec.circuit else None
-    until = inputs.after(inputs.settings.retry_interval)
-    return replace(Blocked.from_condition(wait, until), is_throttled=True) if wait else None
+    return replace(Blocked.from_condition(wait, inputs.retry_at), is_throttled=True) if wait else None

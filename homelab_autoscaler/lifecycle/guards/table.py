@@ -116,8 +116,8 @@ GUARDS: Final = (
           "shutdowns, or two in a row after which it booted at once",
           shutdown.too_many_failures, WAITS, IGNORED),
 
-    Guard("The last Job was denied or refused a short time ago",
-          shutdown.job_refused, WAITS, WAITS, stops_unsuspended_job=False),
+    Guard("The last Job ended without a command a short time ago",
+          shutdown.retry_backoff, WAITS, WAITS, stops_unsuspended_job=False),
     Guard("Another process holds the slot's lock",
           common.locked, WAITS, WAITS, BOTH, stops_unsuspended_job=False),
     Guard("The boot limit of the machine's circuit is reached",

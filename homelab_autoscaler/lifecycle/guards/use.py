@@ -42,7 +42,7 @@ def dependent_running(inputs: GuardInput) -> Blocked | None:
     else:
         return None
     message = f"machine {name} depends on this machine and may still be on. {fix}"
-    return Blocked("DependentRunning", message, inputs.after(inputs.settings.retry_interval), Effect.CANCEL)
+    return Blocked("DependentRunning", message, inputs.retry_at, Effect.CANCEL)
 
 
 def guest_running(inputs: GuardInput) -> Blocked | None:
@@ -81,7 +81,7 @@ def unchecked(inputs: GuardInput) -> Blocked | None:
     if wait is None or wait.reason != activity.CHECKING.reason:
         return None
     allows_drain = job is None and (can_reuse_sequence(snapshot) or activity.must_pods_leave(snapshot, inputs.operator))
-    blocked = Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval))
+    blocked = Blocked.from_condition(wait, inputs.retry_at)
     return replace(blocked, allows_drain=allows_drain)
 
 
@@ -89,7 +89,7 @@ def _wait_for_check(inputs: GuardInput, wait: Condition) -> Blocked:
     """Return a block during which the node accepts pods, unless no pod could keep the machine on."""
     must_drain = activity.must_pods_leave(inputs.snapshot, inputs.operator)
     effect = Effect.DELAY if must_drain or not inputs.snapshot.is_running else Effect.CANCEL
-    blocked = Blocked.from_condition(wait, inputs.after(inputs.settings.retry_interval), effect)
+    blocked = Blocked.from_condition(wait, inputs.retry_at, effect)
     return replace(blocked, allows_drain=must_drain and inputs.job is None)
 
 
@@ -103,13 +103,14 @@ def mounted(inputs: GuardInput) -> Blocked | None:
     pods = operator.mounts.pods(snapshot.slot, uncached=operator.uncached)
     command = f"`homelab-autoscaler unclaim {snapshot.slot.name} --force`"
     force = f". To power it off anyway, which can lose data, run {command}"
-    until = inputs.after(inputs.settings.retry_interval)
     if pods is None:
         message = "the operator cannot read the pods and volumes, so a share may be mounted. If this lasts, run"
-        return Blocked("MountsUnknown", f"{message} `homelab-autoscaler doctor`{force}", until, Effect.CANCEL)
+        return Blocked("MountsUnknown", f"{message} `homelab-autoscaler doctor`{force}", inputs.retry_at, Effect.CANCEL)
     if not pods:
         return None
-    return Blocked(_MOUNTED, f"the machine stays on while pod {pods[0]} mounts its share{force}", until, Effect.CANCEL)
+    return Blocked(
+        _MOUNTED, f"the machine stays on while pod {pods[0]} mounts its share{force}", inputs.retry_at, Effect.CANCEL
+    )
 
 
 def _wait_for_shed_nodes(inputs: GuardInput) -> Blocked | None:

@@ -26,6 +26,7 @@ from homelab_autoscaler.runtime import (
     NotFoundError,
     PatchTestError,
     get_or_none,
+    reread,
 )
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, is_requested_by, job_slot_name
@@ -148,10 +149,8 @@ class JobClient:
 
     def delete(self, job: Job) -> None:
         """Delete the Job and its pod. It is not an error if the Job is gone or was replaced."""
-        try:
+        with suppress(NotFoundError, ConflictError):
             self._client.delete(Job, job.name, job.namespace, uid=job.uid, propagation="Background")
-        except (NotFoundError, ConflictError):
-            return
 
     def cancel(self, job: Job, *, keep_if_started: bool = False) -> bool:
         """Delete a suspended Job. Return True only if it is certain that the Job never ran.
@@ -175,12 +174,11 @@ class JobClient:
             except NotFoundError:
                 return False  # Someone else deleted it and may have let it run first.
             except ConflictError:
-                try:
-                    job = self._client.get(Job, job.name, job.namespace)
-                except NotFoundError:
+                if (current := reread(self._client, job)) is None:
                     return False
-                continue
-            return True
+                job = current
+            else:
+                return True
         if not keep_if_started:
             self.delete(job)
         return False
@@ -214,16 +212,10 @@ class JobClient:
     def _stop_pod(self, pod: Pod) -> None:
         """Delete the pod with a grace period of one second, or force-delete it if it is overdue."""
         deletion_time = pod.metadata.deletion_timestamp
-        if deletion_time is None:
-            grace_period = 1
-        elif self._clock.now() >= deletion_time + timedelta(seconds=self._settings.job_pod_force_after):
-            grace_period = 0
-        else:
-            return  # The pod is terminating and still has time.
-        try:
-            self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=grace_period)
-        except (NotFoundError, ConflictError):
-            return
+        force_after = timedelta(seconds=self._settings.job_pod_force_after)
+        if deletion_time is None or self._clock.now() >= deletion_time + force_after:
+            with suppress(NotFoundError, ConflictError):
+                self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=0 if deletion_time else 1)
 
 
 def template_annotations(job: Job) -> dict[str, str]:
@@ -287,9 +279,9 @@ def job_timeout_start(job: Job, now: datetime) -> datetime:
     if job.status.start_time is not None:
         return job.status.start_time
     unsuspended_at = annotation_values.read_time(template_annotations(job).get(names.ANNOTATION_UNSUSPENDED_AT))
-    if unsuspended_at is None:
-        return created
-    return min(max(created, unsuspended_at), now)  # The annotation could hold any time, so clamp it.
+    return (
+        min(max(created, unsuspended_at), now) if unsuspended_at else created
+    )  # The annotation could hold any time, so clamp it.
 
 
 def is_awaiting_unsuspend(job: Job) -> bool:

@@ -104,14 +104,7 @@ def build_power_command(slot: Node, action: PowerAction, image: str, *, keep_rel
     # This is None if one driver directly under `spec.power` handles both directions.
     action_spec = spec.power.startup if action is PowerAction.ON else spec.power.shutdown
     timeout = spec.power.timeout_for(action_spec)
-    pod = MinimalPodSpec(
-        image=image,
-        command=list(COMMAND),
-        timeout_seconds=timeout,
-        node_selector=action_spec.node_selector if action_spec else {},
-        tolerations=action_spec.tolerations if action_spec else [],
-        resources=_DRIVER_RESOURCES,
-    )
+    pod = _driver_pod(image, COMMAND, timeout, action_spec)
     steps = [_with_last_address(step, slot) for step in driver_steps(spec.power, action)]
     last = PowerOffCommand.read(slot)
     if action is PowerAction.ON and uses_wake_on_lan(slot) and last.is_stopping and not last.last_heartbeat:
@@ -238,15 +231,21 @@ def with_transcript(probe: PowerCommand) -> PowerCommand:
 def _probe_command(
     slot: Node, steps: Sequence[DriverStep], action_spec: Placement | MinimalPodSpec | None, image: str
 ) -> PowerCommand:
-    pod = MinimalPodSpec(
+    pod = _driver_pod(image, PROBE_COMMAND, PROBE_TIMEOUT_SECONDS, action_spec)
+    return PowerCommand(pod, _power_request(slot, PowerAction.QUERY, steps, PROBE_TIMEOUT_SECONDS))
+
+
+def _driver_pod(
+    image: str, command: Sequence[str], timeout: int, placement: Placement | MinimalPodSpec | None
+) -> MinimalPodSpec:
+    return MinimalPodSpec(
         image=image,
-        command=list(PROBE_COMMAND),
-        timeout_seconds=PROBE_TIMEOUT_SECONDS,
-        node_selector=action_spec.node_selector if action_spec else {},
-        tolerations=action_spec.tolerations if action_spec else [],
+        command=list(command),
+        timeout_seconds=timeout,
+        node_selector=placement.node_selector if placement else {},
+        tolerations=placement.tolerations if placement else [],
         resources=_DRIVER_RESOURCES,
     )
-    return PowerCommand(pod, _power_request(slot, PowerAction.QUERY, steps, PROBE_TIMEOUT_SECONDS))
 
 
 def driver_steps(power: SlotPower, action: PowerAction) -> tuple[DriverStep, ...]:
@@ -260,6 +259,13 @@ def driver_steps(power: SlotPower, action: PowerAction) -> tuple[DriverStep, ...
             step for entry in sequence for step in _configured_steps(entry, SHUTDOWN_DRIVERS, entry.then_wait_seconds)
         )
     return _configured_steps(action_spec, STARTUP_DRIVERS if action is PowerAction.ON else SHUTDOWN_DRIVERS)
+
+
+def confirms_power_off(slot: Node) -> bool:
+    """Return whether the slot's shutdown ends with a device that reports the power state. SSH and Talos do not."""
+    power = None if slot.spec.shutdown_pod_spec else slot.spec.power
+    steps = driver_steps(power, PowerAction.OFF) if power else ()
+    return bool(steps) and reports_state(steps[-1].driver, steps[-1].settings)
 
 
 def _configured_steps(spec: KubeModel, drivers: tuple[str, ...], then_wait_seconds: int = 0) -> tuple[DriverStep, ...]:

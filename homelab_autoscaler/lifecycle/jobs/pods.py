@@ -117,7 +117,8 @@ class JobPodInspector:
         if not failures or _pod_was_created(job_events):
             return ""
         last = max(failures, key=lambda event: str(event.last_timestamp or event.event_time or ""))
-        return _mask_pod_name(last.message.removeprefix(_FAILED_CREATE_PREFIX), job.name)
+        # Without the generated pod name, the message stays the same between retries.
+        return re.sub(rf"{re.escape(job.name)}-[a-z0-9]*", "*", last.message.removeprefix(_FAILED_CREATE_PREFIX))
 
     def is_waiting_after_check(self, job: Job, now: datetime) -> bool:
         """Return whether the Job's activity check has succeeded, and the next container is slow to start."""
@@ -196,25 +197,22 @@ class JobPodInspector:
         Call again while the result is UNDETERMINED, which lasts at most until `pod_timeout` after `ended_at`.
         """
         status = self._classify(job, self.observe(job))
-        if status is RunStatus.UNDETERMINED and now >= ended_at + self.pod_timeout:
-            return RunStatus.MAY_HAVE_RUN
-        return status
+        is_overdue = status is RunStatus.UNDETERMINED and now >= ended_at + self.pod_timeout
+        return RunStatus.MAY_HAVE_RUN if is_overdue else status
 
     def observed_exit(self, job: Job) -> DriverExit | None:
         """Like `driver_exit`, but from the recorded observations only."""
-        return next(iter(self._exits_with_message(job)), None)
+        with self._lock:
+            exits = [pod.driver_exit for pod in self._observations.get(job.uid, _JobObservation()).pods.values()]
+        return next((result for result in exits if result and result.message), None)
 
     def driver_error(self, job: Job) -> str:
         """Return the power driver's message only if it failed, otherwise "". Call `observe` or `run_status` first.
 
         A successful driver's message would not explain why a later step failed.
         """
-        return next((result.message for result in self._exits_with_message(job) if result.code), "")
-
-    def _exits_with_message(self, job: Job) -> list[DriverExit]:
-        with self._lock:
-            pods = self._observations.get(job.uid, _JobObservation()).pods.values()
-            return [pod.driver_exit for pod in pods if pod.driver_exit and pod.driver_exit.message]
+        result = self.observed_exit(job)
+        return result.message if result and result.code else ""
 
     def failure_message(self, job: Job, job_message: str, run_status: RunStatus) -> str:
         """Return a failure message from the power driver, or else from the pod and `job_message`.
@@ -344,11 +342,6 @@ def _has_no_pod_yet(job: Job) -> bool:
 
 def _pod_was_created(job_events: list[CoreEvent]) -> bool:
     return any(event.reason == "SuccessfulCreate" for event in job_events)
-
-
-def _mask_pod_name(message: str, job_name: str) -> str:
-    """Replace the generated pod name with `*`, so that the message stays the same between retries."""
-    return re.sub(rf"{re.escape(job_name)}-[a-z0-9]*", "*", message)
 
 
 @dataclass(frozen=True, slots=True)

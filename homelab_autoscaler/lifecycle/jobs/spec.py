@@ -154,10 +154,7 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
     }
     pod = command.pod
     container = _container(CONTAINER, pod, job_env)
-    volumes = _volumes(pod)
-    hook = command.before or command.after  # Only a shutdown has `before`, and only a startup has `after`.
-    if hook is not None:
-        volumes += _volumes(hook)
+    volumes = [volume for part in (pod, command.before, command.after) if part for volume in _volumes(part)]
     if command.request is not None:
         used_names = {volume["name"] for volume in volumes}
         volumes += configure_driver_container(container, command.request, used_names)
@@ -276,13 +273,12 @@ def _node_affinity(
 
 
 def _volumes(spec: ContainerSpec) -> list[JsonObject]:
-    volumes: list[JsonObject] = []
-    for volume in spec.volumes:
-        if volume.secret_name:
-            volumes.append({"name": volume.name, "secret": {"secretName": volume.secret_name}})
-        else:
-            volumes.append({"name": volume.name, "configMap": {"name": volume.config_map_name}})
-    return volumes
+    return [
+        {"name": volume.name, "secret": {"secretName": volume.secret_name}}
+        if volume.secret_name
+        else {"name": volume.name, "configMap": {"name": volume.config_map_name}}
+        for volume in spec.volumes
+    ]
 
 
 _TOKEN_VOLUME: Final = "service-account-token"  # noqa: S105 - a name, not a credential

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names, reserved_keys
 from homelab_api.core import CoreNode, Taint
 from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.sources import SCALABLE, WAKE_ON_DEMAND, current_sources
 from homelab_autoscaler.lifecycle.node.applied import metadata_changes
@@ -71,8 +70,7 @@ def pool_change_patch(node: CoreNode, slot: Node, group: Group | None) -> JsonOb
     dropped = set(record.spec_taint_checksums if record and record.uid == node.uid else ())
     dropped -= set(map(taint_checksum, configured_metadata(slot, group).taints))
     kept = [taint for taint in node.spec.taints if taint_checksum(taint) not in dropped]
-    spec = {"taints": [taint.to_json() for taint in kept]} if kept != node.spec.taints else {}
-    return _without_empty({"metadata": {"labels": {names.LABEL_GROUP: group.name}}, "spec": spec})
+    return _with_taints(node, {"metadata": {"labels": {names.LABEL_GROUP: group.name}}}, kept)
 
 
 def is_joining(node: CoreNode, slot: Node) -> bool:
@@ -94,9 +92,7 @@ def drift_patch(node: CoreNode, slot: Node, group: Group | None, claim: NodeClai
         return patch
     readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
     desired = (t for t in configured_metadata(slot, group).taints if (t.key, t.effect) not in readiness_taints)
-    if (taints := _merge_taints(node.spec.taints, desired)) != node.spec.taints:
-        patch["spec"] = {"taints": [taint.to_json() for taint in taints]}
-    return patch
+    return _with_taints(node, patch, _merge_taints(node.spec.taints, desired))
 
 
 def has_on_demand_taint(node: CoreNode | None) -> bool:
@@ -114,9 +110,8 @@ def on_demand_taint_patch(node: CoreNode, group: Group | None) -> JsonObject:
     if applies == has_on_demand_taint(node):
         return {}
     own = [Taint(key=names.TAINT_ON_DEMAND, effect="PreferNoSchedule")] if applies else []
-    others = [taint for taint in node.spec.taints if taint.key != names.TAINT_ON_DEMAND]
     # It goes first, because the patches of a reclaim expect their own taint to be the last.
-    return {"spec": {"taints": [taint.to_json() for taint in (*own, *others)]}}
+    return _with_taints(node, {}, [*own, *_taints_without(node, {names.TAINT_ON_DEMAND})])
 
 
 def should_disable_scale_down(claim: NodeClaim, group: Group) -> bool:
@@ -164,13 +159,12 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim) -> J
         spec["unschedulable"] = None
     if names.ANNOTATION_CORDONED_BY in node.metadata.annotations:
         annotations[names.ANNOTATION_CORDONED_BY] = None
-    taints = _ready_taints(node, slot, group)
-    if taints != node.spec.taints:
-        spec["taints"] = [taint.to_json() for taint in taints]
+    leftover_keys = _AUTOSCALER_TAINTS | {names.TAINT_DRAINING, names.TAINT_RETURNING, names.TAINT_STARTUP}
+    taints = _merge_taints(_taints_without(node, leftover_keys), configured_metadata(slot, group).taints)
     metadata = slot_metadata(node, slot, group)
     if annotations:
         metadata["annotations"] = metadata.get("annotations", {}) | annotations
-    return _with_exclusion_removed(node, _without_empty({"metadata": metadata, "spec": spec}))
+    return _with_exclusion_removed(node, _with_taints(node, {"metadata": metadata, "spec": spec}, taints))
 
 
 def with_exclusion(node: CoreNode, patch: JsonObject) -> JsonObject:
@@ -210,35 +204,29 @@ def drain_patch(node: CoreNode, since: datetime) -> JsonObject:
     The cordon is recorded as the operator's only if the Node was schedulable. The taint's `timeAdded` is `since`, the
     start of the drain. An existing taint with a time after `since` comes from a wrong clock and is replaced.
     """
-    spec: JsonObject = {}
-    patch: JsonObject = {}
-    if not node.spec.unschedulable:
-        spec["unschedulable"] = True
-        patch["metadata"] = {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}}
-    taint_time = drain_taint_time(node)
-    if taint_time is None or taint_time > since:
-        other_taints = [taint for taint in node.spec.taints if taint.key != names.TAINT_DRAINING]
-        draining_taint = {
-            "key": names.TAINT_DRAINING,
-            "effect": "NoSchedule",
-            "timeAdded": format_time(since.replace(microsecond=0)),
-        }
-        spec["taints"] = [*(taint.to_json() for taint in other_taints), draining_taint]
-    return {**patch, "spec": spec} if spec else {}
+    patch, taint_time = cordon_patch(node, "drain"), drain_taint_time(node)
+    if taint_time is not None and taint_time <= since:
+        return patch
+    taint = Taint(key=names.TAINT_DRAINING, effect="NoSchedule", time_added=since.replace(microsecond=0))
+    return _with_taints(node, patch, [*_taints_without(node, {taint.key}), taint])
+
+
+def _with_taints(node: CoreNode, patch: JsonObject, taints: list[Taint]) -> JsonObject:
+    """Add the change that gives the Node these taints to the patch, and drop its empty sections."""
+    changes = {} if taints == node.spec.taints else {"taints": [taint.to_json() for taint in taints]}
+    return _without_empty(patch | {"spec": patch.get("spec", {}) | changes})
+
+
+def _taints_without(node: CoreNode, keys: Collection[str]) -> list[Taint]:
+    return [taint for taint in node.spec.taints if taint.key not in keys]
 
 
 def undrain_patch(node: CoreNode) -> JsonObject:
     """Return a patch that reverts `drain_patch` and `with_exclusion`."""
-    patch: JsonObject = {}
-    spec: JsonObject = {}
-    if is_cordoned_by_operator(node):
-        spec["unschedulable"] = None
+    patch: JsonObject = {"spec": {"unschedulable": None}} if is_cordoned_by_operator(node) else {}
     if names.ANNOTATION_CORDONED_BY in node.metadata.annotations:
         patch["metadata"] = {"annotations": {names.ANNOTATION_CORDONED_BY: None}}
-    other_taints = [taint for taint in node.spec.taints if taint.key != names.TAINT_DRAINING]
-    if other_taints != node.spec.taints:
-        spec["taints"] = [taint.to_json() for taint in other_taints]
-    return _with_exclusion_removed(node, _without_empty({**patch, "spec": spec}))
+    return _with_exclusion_removed(node, _with_taints(node, patch, _taints_without(node, {names.TAINT_DRAINING})))
 
 
 def has_grace_cordon(node: CoreNode | None) -> bool:
@@ -268,21 +256,14 @@ def reclaim_patch(node: CoreNode, effect: str) -> JsonObject:
     A reclaim sets the taint's `effect` to NoSchedule first and to NoExecute later. NoExecute is never changed back,
     because retrying the first step would otherwise keep undoing the second.
     """
-    patch: JsonObject = {}
-    spec: JsonObject = {}
-    if not node.spec.unschedulable:
-        spec["unschedulable"] = True
-    operator_cordon = not node.spec.unschedulable or is_cordoned_by_operator(node)
-    if operator_cordon and node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) != "reclaim":
+    patch = cordon_patch(node, "reclaim")
+    if is_cordoned_by_operator(node) and node.metadata.annotations[names.ANNOTATION_CORDONED_BY] != "reclaim":
         patch["metadata"] = {"annotations": {names.ANNOTATION_CORDONED_BY: "reclaim"}}
     has_no_execute = any(
         (taint.key, taint.effect) == (names.TAINT_RECLAIMED, "NoExecute") for taint in node.spec.taints
     )
     desired = Taint(key=names.TAINT_RECLAIMED, effect="NoExecute" if has_no_execute else effect)
-    taints = [*_without_lifecycle_taints(node), desired]
-    if [(taint.key, taint.effect) for taint in taints] != [(taint.key, taint.effect) for taint in node.spec.taints]:
-        spec["taints"] = [taint.to_json() for taint in taints]
-    return _without_empty({**patch, "spec": spec})
+    return _with_lifecycle_taint(node, patch, desired)
 
 
 def returning_patch(node: CoreNode) -> JsonObject:
@@ -290,28 +271,22 @@ def returning_patch(node: CoreNode) -> JsonObject:
 
     The returning taint and the cordon keep new pods away until `ready_patch` removes them.
     """
-    kept = _without_lifecycle_taints(node)
-    taints = [*kept, Taint(key=names.TAINT_RETURNING, effect="NoSchedule")]
-    has_one_lifecycle_taint = len(node.spec.taints) == len(kept) + 1
-    if has_one_lifecycle_taint and node.spec.taints[-1].key == names.TAINT_RETURNING:
-        return {}  # The patch has already been applied.
-    return {"spec": {"taints": [taint.to_json() for taint in taints]}}
+    return _with_lifecycle_taint(node, {}, Taint(key=names.TAINT_RETURNING, effect="NoSchedule"))
 
 
 def cleanup_patch(node: CoreNode) -> JsonObject:
     """Return a patch that removes the on-demand taint, and the cordon and taints of a drain, scale-down or reclaim."""
     patch = undrain_patch(node)
-    spec = patch.get("spec", {})
     if node.spec.unschedulable and not has_foreign_cordon(node):
-        spec["unschedulable"] = None
-    taints = [taint for taint in node.spec.taints if taint.key not in _OWN_TAINTS | _AUTOSCALER_TAINTS]
-    if taints != node.spec.taints:
-        spec["taints"] = [taint.to_json() for taint in taints]
-    return _without_empty({**patch, "spec": spec})
+        patch["spec"] = {"unschedulable": None}
+    return _with_taints(node, patch, _taints_without(node, _OWN_TAINTS | _AUTOSCALER_TAINTS))
 
 
-def _without_lifecycle_taints(node: CoreNode) -> list[Taint]:
-    return [taint for taint in node.spec.taints if taint.key not in _LIFECYCLE_TAINTS]
+def _with_lifecycle_taint(node: CoreNode, patch: JsonObject, taint: Taint) -> JsonObject:
+    """Add the change that makes this the Node's last taint and its only lifecycle taint. Its time is ignored."""
+    taints = [*_taints_without(node, _LIFECYCLE_TAINTS), taint]
+    is_applied = [(t.key, t.effect) for t in taints] == [(t.key, t.effect) for t in node.spec.taints]
+    return patch if is_applied else _with_taints(node, patch, taints)
 
 
 def has_powered_off_taint(node: CoreNode | None) -> bool:
@@ -331,14 +306,12 @@ def powered_off_patch(node: CoreNode) -> JsonObject:
     if has_powered_off_taint(node) or (node.spec.unschedulable and is_being_scaled_down(node)):
         return patch
     taint = Taint(key=names.TAINT_TO_BE_DELETED, value=names.POWERED_OFF_TAINT_VALUE, effect="NoSchedule")
-    others = [other for other in node.spec.taints if other.key != taint.key]
-    return {**patch, "spec": {"taints": [entry.to_json() for entry in (*others, taint)]}}
+    return _with_taints(node, patch, [*_taints_without(node, {taint.key}), taint])
 
 
 def powered_on_patch(node: CoreNode) -> JsonObject:
     """Return a patch that removes the taint of `powered_off_patch`."""
-    taints = [taint.to_json() for taint in node.spec.taints if not is_powered_off_taint(taint)]
-    return {"spec": {"taints": taints}} if has_powered_off_taint(node) else {}
+    return _with_taints(node, {}, [taint for taint in node.spec.taints if not is_powered_off_taint(taint)])
 
 
 def has_drain_changes(node: CoreNode | None) -> bool:
@@ -361,15 +334,13 @@ def own_removals(node: CoreNode, patch: JsonObject, own_taints: Collection[tuple
         for field, keys in _ALWAYS_REMOVABLE.items()
     }
     requested: JsonObject = patch.get("spec", {})
-    spec: JsonObject = {}
-    if not requested.get("unschedulable", True) and is_cordoned_by_operator(node):
-        spec["unschedulable"] = None
-    if "taints" in requested:
-        desired = {taint["key"] for taint in requested["taints"]}
-        kept = [taint for taint in node.spec.taints if taint.key in desired or not is_own(taint)]
-        if kept != node.spec.taints:
-            spec["taints"] = [taint.to_json() for taint in kept]
-    return _without_empty({"metadata": _without_empty(metadata), "spec": spec})
+    may_uncordon = not requested.get("unschedulable", True) and is_cordoned_by_operator(node)
+    desired = {taint["key"] for taint in requested.get("taints", ())}
+    kept = [
+        taint for taint in node.spec.taints if "taints" not in requested or taint.key in desired or not is_own(taint)
+    ]
+    allowed = {"metadata": _without_empty(metadata), "spec": {"unschedulable": None} if may_uncordon else {}}
+    return _with_taints(node, allowed, kept)
 
 
 def slot_metadata(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:
@@ -383,19 +354,11 @@ def slot_metadata(node: CoreNode, slot: Node, group: Group | None) -> JsonObject
     return _without_empty(changes | {"labels": changes.get("labels", {}) | missing})
 
 
-def _ready_taints(node: CoreNode, slot: Node, group: Group) -> list[Taint]:
-    leftover_keys = _AUTOSCALER_TAINTS | {names.TAINT_DRAINING, names.TAINT_RETURNING, names.TAINT_STARTUP}
-    kept = [taint for taint in node.spec.taints if taint.key not in leftover_keys]
-    return _merge_taints(kept, configured_metadata(slot, group).taints)
-
-
 def _merge_taints(current: list[Taint], desired: Iterable[Taint]) -> list[Taint]:
     """Add the desired taints. Each replaces a taint with the same key and effect but another value."""
     result = list(current)
     for taint in desired:
         matching = [existing for existing in result if (existing.key, existing.effect) == (taint.key, taint.effect)]
-        is_missing = all(existing.value != taint.value for existing in matching)
-        if is_missing:
-            result = [existing for existing in result if existing not in matching]
-            result.append(taint)
+        if all(existing.value != taint.value for existing in matching):
+            result = [*(existing for existing in result if existing not in matching), taint]
     return result

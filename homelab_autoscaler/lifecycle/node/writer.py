@@ -6,10 +6,11 @@ protection to pods. See docs/design/node-protection.md.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode
-from homelab_autoscaler.lifecycle.node.patches import own_removals, undrain_patch, with_exclusion
+from homelab_autoscaler.lifecycle.node.patches import own_removals, with_exclusion
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, StrategicMergePatch
 
 if TYPE_CHECKING:
@@ -90,18 +91,6 @@ class NodeWriter:
             raise error
         return node
 
-    def uncordon(self, name: str) -> ApiError | None:
-        """Read the Node and remove the operator's cordon and draining taint. Return the API error, if any.
-
-        A conflict or a missing Node is ignored.
-        """
-        try:
-            node = self._client.get(CoreNode, name)
-            _, error = self.try_apply(node, undrain_patch(node))
-        except (NotFoundError, ConflictError):
-            return None
-        return error
-
     def set_metadata(self, node: CoreNode, metadata: JsonObject) -> CoreNode:
         """Like `apply` for labels and annotations, but also if the Node has changed. It must have the same UID."""
         patch = {"metadata": metadata}
@@ -127,9 +116,6 @@ class NodeWriter:
         Raises:
             ConflictError: The Node changed or was replaced. The machine may be running again.
         """
-        if self.protection_reason(node):
-            return
-        try:
-            self._client.delete(CoreNode, node.name, uid=node.uid, resource_version=node.metadata.resource_version)
-        except NotFoundError:
-            return
+        if not self.protection_reason(node):
+            with suppress(NotFoundError):
+                self._client.delete(CoreNode, node.name, uid=node.uid, resource_version=node.metadata.resource_version)

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Lease
 from homelab_autoscaler.phase.observation import Heartbeat
-from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.runtime.client.objects import get_or_none, is_older
+from homelab_autoscaler.runtime.errors import suppress_denial
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -88,17 +88,14 @@ class HeartbeatTracker:
         if node_unknown and not verify_lease:
             return Heartbeat.STOPPED
         requested_at = self._clock.monotonic()
-        try:
-            lease = self._client.get(Lease, node.name, names.NODE_LEASE_NAMESPACE)
-        except NotFoundError:
-            result = self._evaluate(node.name, _NO_LEASE, requested_at, node_unknown=node_unknown)
-            return Heartbeat.STOPPED if node_unknown or result is Heartbeat.STOPPED else Heartbeat.NOT_FOUND
-        except ApiError as error:
-            if not error.refused:
-                raise
-            return Heartbeat.UNKNOWN  # A denied read is no evidence, and must not fail the reconcile.
-        version = f"{lease.uid}/{lease.metadata.resource_version}"
-        return self._evaluate(node.name, version, requested_at, node_unknown=node_unknown)
+        with suppress_denial():
+            lease = get_or_none(self._client, Lease, node.name, names.NODE_LEASE_NAMESPACE)
+            version = f"{lease.uid}/{lease.metadata.resource_version}" if lease else _NO_LEASE
+            result = self._evaluate(node.name, version, requested_at, node_unknown=node_unknown)
+            if lease is None:
+                return Heartbeat.STOPPED if node_unknown or result is Heartbeat.STOPPED else Heartbeat.NOT_FOUND
+            return result
+        return Heartbeat.UNKNOWN  # A denied read is no evidence, and must not fail the reconcile.
 
     def _evaluate(self, name: str, version: str, requested_at: float, *, node_unknown: bool) -> Heartbeat:
         """Compare a Lease version with the previous one and update the history.
@@ -138,8 +135,10 @@ class HeartbeatTracker:
 
     def last_renewal(self, name: str) -> datetime | None:
         """Return when a Node's Lease was last renewed, by the machine's clock. None if the Lease cannot be read."""
-        lease = self._get_lease(name)
-        return lease.spec.renew_time if lease else None
+        with suppress_denial():
+            lease = get_or_none(self._client, Lease, name, names.NODE_LEASE_NAMESPACE)
+            return lease.spec.renew_time if lease else None
+        return None
 
     def renewed_after_pause(self, name: str, ready_since: datetime | None) -> bool:
         """Read a Node's Lease and return whether its kubelet has resumed after a pause. Call every `poll_seconds`.
@@ -161,14 +160,6 @@ class HeartbeatTracker:
             # Keep the result until the caller has stored it and stops asking.
             self._renewals[name] = (previous if has_paused else renewed_at, now)
         return has_paused
-
-    def _get_lease(self, name: str) -> Lease | None:
-        try:
-            return get_or_none(self._client, Lease, name, names.NODE_LEASE_NAMESPACE)
-        except ApiError as error:
-            if not error.refused:
-                raise
-            return None
 
     @property
     def poll_seconds(self) -> float:

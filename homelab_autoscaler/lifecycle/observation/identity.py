@@ -126,12 +126,9 @@ class IdentityChecker:
 
     def check(self, slot: Node, node: CoreNode | None) -> IdentityCheck:
         """Check whether the Node is the slot's own machine."""
-        if node is None:
-            return IdentityCheck(other_node_name=self._find_under_other_name(slot))
-        result = self._check_node(slot, node)
-        if _has_no_heartbeat(node):
-            return replace(result, other_node_name=self._find_under_other_name(slot))
-        return result
+        result = self._check_node(slot, node) if node else IdentityCheck()
+        is_absent = node is None or _has_no_heartbeat(node)
+        return replace(result, other_node_name=self._find_under_other_name(slot)) if is_absent else result
 
     def _find_under_other_name(self, slot: Node) -> str:
         """Return the name of the only other Ready Node that is this slot's machine, or ""."""
@@ -139,9 +136,7 @@ class IdentityChecker:
         if self.slot_with_pair(recorded.pair) is None:
             return ""  # No record, or one shared by clones.
         ready = self.ready_nodes_with_id(recorded.system_uuid_key, exclude=slot.spec.kubernetes_node_name)
-        if len(ready) == 1 and reported_identity(ready[0]).pair == recorded.pair:
-            return ready[0].name
-        return ""
+        return ready[0].name if len(ready) == 1 and reported_identity(ready[0]).pair == recorded.pair else ""
 
     def _check_node(self, slot: Node, node: CoreNode) -> IdentityCheck:
         """Accept the Node as the slot's machine, unless it reports the pair that another slot recorded.
@@ -181,16 +176,12 @@ class IdentityChecker:
         if _has_no_heartbeat(node):
             return "has no heartbeat"
         other_slot = self._slot_that_recorded(node, exclude=slot)
-        if other_slot is not None:
-            return f"reports the hardware IDs of slot {other_slot.namespace}/{other_slot.name}"
-        return ""
+        return f"reports the hardware IDs of slot {other_slot.namespace}/{other_slot.name}" if other_slot else ""
 
     def _slot_that_recorded(self, node: CoreNode, *, exclude: Node) -> Node | None:
         """Return the slot that recorded the Node's ID pair. None if there is not exactly one, or it is `exclude`."""
         matching_slot = self.slot_with_pair(reported_identity(node).pair)
-        if matching_slot is None or matching_slot.uid == exclude.uid:
-            return None
-        return matching_slot
+        return matching_slot if matching_slot and matching_slot.uid != exclude.uid else None
 
     def slot_with_pair(self, pair: str) -> Node | None:
         """Return the slot that recorded this ID pair, or None unless there is exactly one."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -14,19 +13,20 @@ from homelab_api.v2alpha1 import (
     NodeClaim,
     NodeReclaim,
     PowerState,
-    Reason,
     ReclaimCondition,
     ReclaimPhase,
     UpsState,
 )
 from homelab_autoscaler.claim.stored_requests import current_requests
+from homelab_autoscaler.claim.take_back import find_responsible_claim
 from homelab_autoscaler.lifecycle.observation.identity import IdentityCheck, foreign_namespace
-from homelab_autoscaler.phase import find_owning_claim, superseded_claims
+from homelab_autoscaler.phase import superseded_claims
 from homelab_autoscaler.phase.observation import Heartbeat, Liveness, Observation, observe, observe_probe
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.slot.activity_record import ActivityRecord
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.depends_on import HostRecord
+from homelab_autoscaler.slot.device_conflicts import creation_order
 from homelab_autoscaler.slot.freeze import GROUP_MISSING, ActiveFreeze, FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.future_times import TOLERANCE, is_far_ahead
 from homelab_autoscaler.slot.leftovers import describe_leftover
@@ -42,7 +42,7 @@ from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
-    from datetime import timedelta
+    from datetime import datetime, timedelta
 
     from homelab_api.core import CoreNode, Job, NodeCondition
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -94,9 +94,9 @@ class SlotObjects:
     def owning_claim(self) -> NodeClaim | None:
         """The active claim, or else a terminal claim that may have left the machine on.
 
-        A terminal claim does not count if it has no finalizer or a reclaim ended it. See `claim_if_responsible`.
+        A terminal claim does not count if it has no finalizer or a reclaim ended it. See `find_responsible_claim`.
         """
-        return claim_if_responsible(find_owning_claim(self.claims))
+        return find_responsible_claim(self.claims)
 
     @property
     def live_claim(self) -> NodeClaim | None:
@@ -300,12 +300,6 @@ class SlotObjects:
         return is_shedding or self.is_forced or self.has_kill_switch_on
 
     @property
-    def off_orders(self) -> frozenset[str]:
-        """The names of the explicit reasons for which the machine must be powered off."""
-        orders = {"keep-off": self.keep_off, "forced": self.is_forced_off, "power cut": self.is_shed}
-        return frozenset(name for name, applies in orders.items() if applies)
-
-    @property
     def is_unreachable_after_use(self) -> bool:
         """Whether the machine was in use until it stopped responding. It then gets no power-off."""
         record = self.activity
@@ -360,21 +354,6 @@ class SlotObjects:
         return until if until and self.now < until and self.live_claim is None else None
 
 
-def claim_if_responsible(claim: NodeClaim | None) -> NodeClaim | None:
-    """Return the claim if it is responsible for the machine (it is active or committed), otherwise None.
-
-    A committed claim still has the operator's finalizer, because its machine may have been powered on.
-
-    This differs from `NodeClaim.holds_machine` in one case: a claim that a reclaim ended is never responsible. When the
-    owner returns the machine, it is then unclaimed and gets the return grace period. With a terminal claim it would be
-    powered off immediately, in front of its owner.
-    """
-    if claim is None or claim.active:
-        return claim
-    ended_by_reclaim = claim.status.reason is Reason.EMERGENCY_RECLAIM
-    return claim if claim.committed and not ended_by_reclaim else None
-
-
 def recorded_node_name(claim: NodeClaim | None, slot: Node) -> str:
     """Return the Node name recorded on the claim, or else the slot's.
 
@@ -386,14 +365,10 @@ def recorded_node_name(claim: NodeClaim | None, slot: Node) -> str:
 def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
     """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
     candidates = [schedule for schedule in schedules if not schedule.deleting]
-    return min(candidates, key=_creation_order, default=None)
+    return min(candidates, key=creation_order, default=None)
 
 
 def is_on_demand_outside_windows(schedules: Iterable[ScheduledMachine]) -> bool:
     """Return whether a slot with these schedules may be claimed outside their windows."""
     schedule = effective_schedule(schedules)
     return schedule is not None and schedule.spec.allows_claims_outside_windows
-
-
-def _creation_order(schedule: ScheduledMachine) -> tuple[datetime, str]:
-    return (schedule.metadata.creation_timestamp or datetime.min.replace(tzinfo=UTC), schedule.uid)

@@ -215,13 +215,10 @@ class SlotSnapshot(SlotObjects):
             return False
         if self.power is PowerState.ON or self.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
             return False
-        ready = self.node_ready_condition
-        if ready is None:
-            return True
-        # A Node from an earlier boot exists. The machine has not booted if its Ready condition has not changed since.
-        changed_at = ready.last_transition_time
-        requested_at = claim.status.power_requested_at
-        return changed_at is not None and requested_at is not None and changed_at <= requested_at
+        # With a Node from an earlier boot, the machine has not booted if its Ready condition has not changed since.
+        ready, requested_at = self.node_ready_condition, claim.status.power_requested_at
+        changed_at = ready.last_transition_time if ready else None
+        return ready is None or bool(changed_at and requested_at and changed_at <= requested_at)
 
     # Past shutdowns
 
@@ -253,21 +250,12 @@ class SlotSnapshot(SlotObjects):
         claim = self.owning_claim
         is_requested = claim is not None and claim.wants_machine
         shutdown_pending = not is_requested and self.has_pending_shutdown
-        may_miss_startup = is_requested and self.may_be_stopping and not has_harmless_startup(self.slot)
+        # A probe can fail long before the machine is off.
+        may_miss_startup = is_requested and self.slot.spec.probe and not has_harmless_startup(self.slot)
         if ended is None or not (self.is_running or shutdown_pending or may_miss_startup):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None
-
-    @property
-    def may_be_stopping(self) -> bool:
-        """Whether a standalone machine was shut down just now. Its probe can fail long before it is off."""
-        ended = self.shutdown_ended_at() if self.slot.spec.probe else None
-        return ended is not None and self.now < ended + timedelta(seconds=self.power_off_wait)
-
-    @property
-    def _shutdown_jobs(self) -> list[Job]:
-        return [job for job in self.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN]
 
     # Operations whose end is not recorded yet
     #
@@ -298,7 +286,7 @@ class SlotSnapshot(SlotObjects):
     def unrecorded_shutdown_job(self) -> Job | None:
         """The unsuspended shutdown Job whose end the slot has not recorded yet, or None."""
         record = self.shutdown_progress
-        jobs = [job for job in self._shutdown_jobs if not job.suspended]
+        jobs = [job for job in self.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN and not job.suspended]
         job = next((entry for entry in jobs if entry.name == record.job_name), None)
         if job is None:
             # A Job can run although the record does not name it, for example if a user removed the annotation.
@@ -389,7 +377,5 @@ class SlotSnapshot(SlotObjects):
 
 def job_ended_at(job: Job) -> datetime | None:
     """Return a Job's completion time or the time of its final condition, or None if it has neither."""
-    if job.status.completion_time:
-        return job.status.completion_time
     final = job.condition("Complete") or job.condition("Failed")
-    return final.last_transition_time if final else None
+    return job.status.completion_time or (final.last_transition_time if final else None)

@@ -14,11 +14,12 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
 from homelab_api.v2alpha1.probe import Probe, ProbeStatus
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.take_back import find_responsible_claim
 from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
 from homelab_autoscaler.lifecycle.observation.outdated import node_for_claim
-from homelab_autoscaler.lifecycle.observation.slot_objects import claim_if_responsible, recorded_node_name
+from homelab_autoscaler.lifecycle.observation.slot_objects import recorded_node_name
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
-from homelab_autoscaler.phase import find_owning_claim, observed_power
+from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.runtime import KindNotServedError, get_or_none
 from homelab_autoscaler.slot.depends_on import INDEX_HOST, find_dependents
@@ -97,7 +98,7 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
     is accepted without reading the kubelet's Lease, so that machines that are off cause no API requests.
 
     `claim` is the slot's owning claim if it is still responsible for the machine, which means that it is active or has
-    yet to be cleaned up (see `claim_if_responsible`). Otherwise it is None.
+    yet to be cleaned up (see `find_responsible_claim`). Otherwise it is None.
     """
     if observed_power(node) is PowerState.ON:
         return Heartbeat.UNKNOWN
@@ -163,7 +164,7 @@ class CachedSnapshotReader:
         if slot is None or (slot.deleting and not include_deleted):
             return None
         claims = claims_of(slot, self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
-        claim = claim_if_responsible(find_owning_claim(claims))
+        claim = find_responsible_claim(claims)
         node = node_for_claim(slot, claim, self._nodes.get(recorded_node_name(claim, slot)))
         return SlotSnapshot(
             slot=slot,
@@ -181,10 +182,6 @@ class CachedSnapshotReader:
             dependent_names=find_dependents(slot, self._slots.by_index(INDEX_HOST, f"{namespace}/{name}")),
             read_related=partial(self.read, namespace),
         )
-
-    def orphaned_reclaim(self, namespace: str, name: str) -> NodeReclaim | None:
-        """Return the NodeReclaim with this name if its slot no longer exists, otherwise None."""
-        return self._reclaims.get(name, namespace) if self._slots.get(name, namespace) is None else None
 
 
 class UncachedSnapshotReader:
@@ -227,7 +224,7 @@ class UncachedSnapshotReader:
         if slot is None or (slot.deleting and not include_deleted):
             return None
         claims = claims_of(slot, list_claims_for_slots(self._client, namespace, {name}))
-        claim = claim_if_responsible(find_owning_claim(claims))
+        claim = find_responsible_claim(claims)
         node = get_or_none(self._client, CoreNode, recorded_node_name(claim, slot), namespace=None)
         node = node_for_claim(slot, claim, node)
         jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))

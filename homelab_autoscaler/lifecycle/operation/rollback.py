@@ -1,23 +1,21 @@
-"""Pauses, aborts or rolls back a shutdown that has not sent its power command.
+"""Pauses or aborts a shutdown that has not sent its power command.
 
 - `pause_drain`: the pool is frozen. The Node stays cordoned and the slot stays locked.
 - `abort`: the shutdown is cancelled. The Node is uncordoned and the lock is released.
-- `roll_back`: the API server denied a request. Like `abort`, but the shutdown is also removed from the attempt count
-  and from the progress record.
 """
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.drain.policy import current_drain_start
-from homelab_autoscaler.lifecycle.guards.base import Blocked, DeniedJob, Effect
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon, undrain_patch
-from homelab_autoscaler.runtime import ApiError, patch_metadata
-from homelab_autoscaler.slot.job_identity import is_requested_by
+from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.slot.boot_record import cancel_startup
+from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by
 from homelab_autoscaler.slot.lock import LockKind
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
@@ -57,8 +55,7 @@ def uncount_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
     slot = deps.locks.latest_slot(snapshot.slot)
     record = ShutdownProgress.read(slot)
     if record.last_attempt_job_name == job.name:
-        annotations = record.without_attempt().to_annotation()
-        deps.locks.acquire(slot, LockKind.SCALE_DOWN, annotations)
+        deps.locks.acquire(slot, LockKind.SCALE_DOWN, record.without_attempt().to_annotation())
 
 
 def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
@@ -69,17 +66,19 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
     If the uncordon is denied, the lock is still released. The readiness gate retries the uncordon and reports errors.
     The Node also stays cordoned while the command of an earlier Job may still take effect.
     """
-    uncordon_error = None
-    if snapshot.node is not None and not snapshot.command.may_take_effect:
-        _, uncordon_error = deps.node_writer.try_apply(snapshot.node, undrain_patch(snapshot.node))
+    remove_own_cordon(deps, snapshot)
     unlock_as_aborted(deps, snapshot)
     message = reason or f"machine {snapshot.slot.name} was claimed again"
     deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, message)
-    if uncordon_error is not None and snapshot.node is not None:
-        message = (
-            f"cannot uncordon node {snapshot.node.name}: {uncordon_error.message}. Run `kubectl uncordon "
-            f"{snapshot.node.name}`"
-        )
+
+
+def remove_own_cordon(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+    """Undo the drain of the Node, unless a power-off command may still take effect. An event reports a denial."""
+    node = snapshot.node
+    if node is None or snapshot.namespace_conflict or snapshot.command.may_take_effect:
+        return
+    if error := deps.node_writer.try_apply(node, undrain_patch(node))[1]:
+        message = f"cannot uncordon node {node.name}: {error.message}. Run `kubectl uncordon {node.name}`"
         deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_DENIED, message)
 
 
@@ -98,10 +97,9 @@ def abort_without_group(deps: Dependencies, cached: SlotSnapshot) -> bool:
 
 def end_grace_period_without_group(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """Uncordon the Node if its Group disappears during a schedule's grace period. No shutdown will follow."""
-    is_shutting_down = snapshot.shutdown_progress.in_progress or snapshot.command.may_take_effect
     is_own_node = any(claim.committed for claim in snapshot.claims)  # Another slot may name the same Node.
-    if is_own_node and has_grace_cordon(snapshot.node) and not is_shutting_down:
-        deps.node_writer.uncordon(snapshot.node_name)
+    if is_own_node and has_grace_cordon(snapshot.node) and not snapshot.shutdown_progress.in_progress:
+        remove_own_cordon(deps, snapshot)
 
 
 def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
@@ -127,28 +125,11 @@ def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str 
     record = ShutdownProgress.read(slot)
     if job_name and record.in_progress and record.job_name != job_name:
         return
-    annotations: dict[str, str | None] = {}
-    if record.in_progress:
-        annotations |= record.aborted().to_annotation()
-    deps.locks.release_and_annotate(slot, annotations)
+    deps.locks.release_and_annotate(slot, record.aborted().to_annotation() if record.in_progress else {})
 
 
-def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason: str) -> None:
-    """Undo a shutdown because the API server denied a request after the drain. No attempt is counted.
-
-    The cordon and taint are removed first, because they keep pods off the Node. If the operator crashes before the
-    last step, the progress record is still in progress and the next reconcile runs into the same denial. A denial of
-    the uncordon or of the claim update does not stop the remaining steps.
-    """
-    claim = snapshot.owning_claim
-    # `api_denied` delays the retry. The next reconcile would otherwise repeat the shutdown immediately.
-    deps.denied_jobs[snapshot.key] = DeniedJob(claim.uid if claim else "", snapshot.now, reason, snapshot.off_orders)
-    if snapshot.node is not None and not snapshot.command.may_take_effect:
-        deps.node_writer.uncordon(snapshot.node.name)
-    if claim is not None:
-        with suppress(ApiError):
-            deps.claim_status.revert_shutdown_attempt(claim, job_name)
-    slot = deps.locks.latest_slot(snapshot.slot)
-    record = ShutdownProgress.read(slot).rolled_back(job_name)
-    deps.locks.release(slot, record.to_annotation())
-    deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, f"Job {job_name} was cancelled: {reason}")
+def cancel_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, startup: Job) -> None:
+    """Undo the lock and the pending shutdown of a startup Job that certainly never ran."""
+    job_id = identify_job(startup)
+    if job_id and (annotations := cancel_startup(snapshot.slot, job_id.requester_uid)):
+        deps.locks.release_and_annotate(snapshot.slot, annotations)

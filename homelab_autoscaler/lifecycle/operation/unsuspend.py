@@ -10,12 +10,12 @@ A Job is unsuspended only if a read from the API server, made after the Job was 
 The state is read once more afterwards, and `watch.py` continues from there. See docs/design/crash-safety.md.
 
 Startups and shutdowns also share two steps from here that come before a Job is created: `stop_orphaned_pods` and
-`job_name_conflict`.
+`waiting_for_job_name`.
 """
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -36,6 +36,8 @@ from homelab_autoscaler.runtime import ConflictError
 from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
@@ -98,8 +100,7 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
         # A newer leader, or a request whose response was lost, has unsuspended it.
         stop_job_if_obsolete(deps, uncached)
         return None
-    blocked = _check_preconditions(ctx, operation, uncached)
-    if blocked is not None:
+    if blocked := _check_preconditions(ctx, operation, uncached):
         return blocked
     requester_uid = ctx.claim_uid or uncached.slot.uid  # A shutdown can run without a claim.
     if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(requester_uid)):
@@ -128,9 +129,7 @@ def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached:
     if not ctx.deps.locks.holds(uncached.slot, _LOCK_KINDS[operation]):
         # This process was paused and lost the lock. The new holder finds the Job and decides.
         return Blocked.without_condition("LockLost", "another operator replica holds the slot's lock", Effect.PAUSE)
-    if blocked is not None:
-        return blocked
-    return _check_drain_and_job(ctx, operation, uncached)
+    return blocked or _check_drain_and_job(ctx, operation, uncached)
 
 
 def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
@@ -153,7 +152,12 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     return None
 
 
-def job_name_conflict(ctx: TransitionContext, error: JobNameConflictError) -> RequeueError:
-    """Report that another Job has the name of the operation's Job. Return the error to raise."""
-    ctx.deps.recorder.event(ctx.slot, "Warning", events.JOB_NAME_TAKEN, str(error))
-    return RequeueError(ctx.deps.after_retry_interval(ctx.snapshot.now), conditions.job_name_taken(str(error)))
+@contextmanager
+def waiting_for_job_name(ctx: TransitionContext) -> Iterator[None]:
+    """Raise `RequeueError` if another Job has the name of the Job that the block creates."""
+    try:
+        yield
+    except JobNameConflictError as error:
+        ctx.deps.recorder.event(ctx.slot, "Warning", events.JOB_NAME_TAKEN, str(error))
+        waiting = conditions.waiting(events.JOB_NAME_TAKEN, str(error))
+        raise RequeueError(ctx.deps.after_retry_interval(ctx.snapshot.now), waiting) from error

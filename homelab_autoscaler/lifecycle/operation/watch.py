@@ -28,8 +28,7 @@ from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import patch_metadata
-from homelab_autoscaler.slot.boot_record import cancel_startup
-from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -116,9 +115,7 @@ def _roll_back(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
     claim = snapshot.owning_claim
     if claim is not None and claim.wants_machine and is_requested_by(job, claim.uid):
         deps.claim_status.reset_startup(claim, f"Job {job.name} was stopped before it ran")
-    job_id = identify_job(job)
-    if job_id is not None and (annotations := cancel_startup(snapshot.slot, job_id.requester_uid)):
-        deps.locks.release_and_annotate(snapshot.slot, annotations)
+    rollback.cancel_pending_shutdown(deps, snapshot, job)
 
 
 def _find_unsuspended_job(snapshot: SlotSnapshot) -> Job | None:

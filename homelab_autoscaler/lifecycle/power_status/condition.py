@@ -69,10 +69,6 @@ class PowerConditionTracker:
             self._conditions[snapshot.key] = not_started
         return check_at
 
-    def no_answer_reason(self, job: Job) -> str:
-        """Return a message for a Job for which `record` found no answer."""
-        return self._pods.last_problem(job) or "the probe Job ended without a result"
-
     def record(self, snapshot: SlotSnapshot, job: Job) -> DriverExit | None:
         """Record and return a finished Job's driver result. None for a script, or if the pod is gone.
 
@@ -147,9 +143,5 @@ class DeviceCooldown:
     def available_at(self, job: Job, now: datetime) -> datetime | None:
         """Return when the cooldown of the Job's devices ends, or None if they are available now."""
         others = [other for address in devices_of_job(job) for other in self._jobs.by_index(INDEX_DEVICE, address)]
-        end_times = [job_ended_at(other) for other in others if other.finished]
-        last_end = max((end for end in end_times if end is not None and end <= now), default=None)
-        if last_end is None:
-            return None
-        available_at = last_end + self._pause
-        return available_at if now < available_at else None
+        end_times = filter(None, (job_ended_at(other) for other in others if other.finished))
+        return max((end + self._pause for end in end_times if end <= now < end + self._pause), default=None)

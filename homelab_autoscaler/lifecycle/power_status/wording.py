@@ -106,14 +106,10 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
     return from_node
 
 
-def describe_power(snapshot: SlotSnapshot) -> str:
+def describe_power(snapshot: SlotSnapshot) -> str:  # noqa: PLR0911 - one return for each state
     """Return a sentence that describes the power state of the slot's machine."""
     if snapshot.slot.spec.probe is not None:
         return snapshot.unusable_reason or "the machine responds to its probe"
-    return _describe_node(snapshot)
-
-
-def _describe_node(snapshot: SlotSnapshot) -> str:
     name = snapshot.node_name
     ready = snapshot.node_ready_condition
     match power_from_snapshot(snapshot):

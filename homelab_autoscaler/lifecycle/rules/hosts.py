@@ -20,6 +20,7 @@ from homelab_autoscaler.claim.sources import (
     source_of,
     wakes_machine,
 )
+from homelab_autoscaler.lifecycle.jobs.command import confirms_power_off
 from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.slot.depends_on import describe_cycle, reported_host_problem
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
 
 _RETRY_DELAY: Final = timedelta(minutes=1)
 """A host is unavailable for this long after a failed boot, so that pending pods try another machine first."""
+_SILENT_DEPENDENT_WAIT: Final = timedelta(minutes=7)
 _CONFIG_ERRORS: Final = {SlotCondition.INVALID_SLOT, SlotCondition.UNKNOWN_GROUP}
 
 
@@ -90,17 +92,29 @@ def _stays_unusable(host: SlotSnapshot, inputs: RequestInput) -> bool:
 
 
 def find_running_dependent(host: SlotSnapshot) -> str:
-    """Return the name of a dependent that is on, starting or stopping, or "".
+    """Return the name of a dependent that may be on, starting or stopping, or "".
 
-    The host's activity check alone decides about a dependent whose state is unknown.
+    A silent dependent may be stopping, rebooting or disconnected, so it counts for a while, unless its power device has
+    confirmed that it is off. A forced shutdown waits less. Afterwards, the host's activity check alone decides.
     """
-    return next((entry.slot.name for entry in host.dependents if entry.awaits_probe or uses_host(entry)), "")
+    wait = timedelta(seconds=host.power_off_wait) if host.is_forced_off else _SILENT_DEPENDENT_WAIT
+    for dependent in host.dependents:
+        has_run = dependent.boot.since is not None and not host.is_forced_off
+        silent_since = dependent.shutdown_ended_at() or (dependent.observation.since if has_run else None)
+        may_be_on = silent_since and abs(host.now - silent_since) < wait and not _is_confirmed_off(dependent)
+        if may_be_on or dependent.awaits_probe or is_active(dependent):
+            return dependent.slot.name
+    return ""
 
 
-def uses_host(dependent: SlotSnapshot) -> bool:
-    """Return whether the dependent is on, starting or stopping."""
+def is_active(dependent: SlotSnapshot) -> bool:
+    """Return whether the dependent responds, is starting or has a running Job."""
     is_booting = any(claim.is_starting_up and claim.status.power_requested_at for claim in dependent.claims)
-    return dependent.is_running or is_booting or bool(dependent.unfinished_jobs()) or dependent.may_be_stopping
+    return dependent.is_running or is_booting or bool(dependent.unfinished_jobs())
+
+
+def _is_confirmed_off(dependent: SlotSnapshot) -> bool:
+    return dependent.command.succeeded and confirms_power_off(dependent.slot)
 
 
 def dependency_requests(inputs: RequestInput) -> Iterator[MachineRequest]:

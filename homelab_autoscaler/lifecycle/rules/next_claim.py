@@ -9,7 +9,8 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted, needs_summary
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
-from homelab_autoscaler.lifecycle.jobs.command import driver_steps
+from homelab_autoscaler.lifecycle.jobs.command import driver_steps, uses_wake_on_lan
+from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
 from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, find_active_test
@@ -95,7 +96,9 @@ def _needs_power_cycle(snapshot: SlotSnapshot) -> bool:
         return False  # A failed probe never causes a power-off.
     if snapshot.is_running:
         return not (up_since and claim.status.finished_at and up_since > claim.status.finished_at)
-    return snapshot.has_pending_shutdown and not _shuts_down_only_itself(slot)
+    # A machine can respond without a Node. For example, a kubelet that resumes does not register a deleted Node again.
+    may_respond = uses_wake_on_lan(slot) and not unanswered_wake(slot, claim)
+    return snapshot.has_pending_shutdown and (may_respond or not _shuts_down_only_itself(slot))
 
 
 def _shuts_down_only_itself(slot: Node) -> bool:

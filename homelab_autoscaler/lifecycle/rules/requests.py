@@ -122,10 +122,6 @@ class SourceState:
         """Return the claims of the slot's pool, without those of standalone machines."""
         return ()
 
-    def other_slots_for_node(self, _slot: Node, /) -> Sequence[Node]:
-        """Return the other slots that have the same `kubernetesNodeName`."""
-        return ()
-
 
 @dataclass(frozen=True, slots=True)
 class RequestInput:

@@ -52,7 +52,11 @@ def find_circuit_wait(
         is_older = own_claim is not None and _age_order(claim, now) < _age_order(own_claim, now)
         if other and (_is_booting(claim, other, now, settings) or (is_older and _is_waiting(claim, other))):
             ahead.add(key)
-    return conditions.circuit_busy(circuit.name, limit) if len(ahead & others.keys()) >= limit else None
+    message = (
+        f'waiting for another machine on circuit "{circuit.name}" to finish booting (spec.circuit.maxBooting is '
+        f"{limit}). The oldest claim boots next"
+    )
+    return conditions.waiting(conditions.CIRCUIT_BUSY, message) if len(ahead & others.keys()) >= limit else None
 
 
 def _is_active_startup(job: Job, now: datetime, settings: Settings) -> bool:

@@ -6,16 +6,15 @@ first callback again. All progress is stored on API objects, so any process can 
 annotations hold most of it:
 
 - The sequence number is a counter that is part of the Job's name. Each new shutdown increments it.
-- The progress record (see `record.py`) has the current Job's name, the drain's start and the attempts so far.
+- The progress record has the current Job's name, the drain's start and the attempts so far.
 
 See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
 
-from contextlib import contextmanager
 from dataclasses import replace
-from datetime import datetime, timedelta
+from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -25,12 +24,15 @@ from homelab_autoscaler.lifecycle.drain.drainer import DrainWait
 from homelab_autoscaler.lifecycle.drain.policy import claim_drain_timeout, current_drain_start
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
-from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
-from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
+from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
 from homelab_autoscaler.lifecycle.observation.boot import Records, node_marker
 from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
-from homelab_autoscaler.lifecycle.operation.unsuspend import check_guards, job_name_conflict, try_unsuspend
+from homelab_autoscaler.lifecycle.operation.unsuspend import (
+    check_guards,
+    try_unsuspend,
+    waiting_for_job_name,
+)
 from homelab_autoscaler.lifecycle.rules import activity, conditions
 from homelab_autoscaler.lifecycle.rules.attempts import (
     can_reuse_sequence,
@@ -40,14 +42,13 @@ from homelab_autoscaler.lifecycle.rules.attempts import (
 from homelab_autoscaler.lifecycle.rules.next_claim import describe_next_claim, find_next_request
 from homelab_autoscaler.lifecycle.rules.requests import RequestInput
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
 from homelab_autoscaler.slot.power_off_command import PowerOffCommand
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Mapping
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
@@ -75,10 +76,8 @@ def check_job_is_allowed(ctx: TransitionContext) -> None:
     if can_reuse_sequence(ctx.snapshot):
         return  # The slot is locked only after a successful dry run, so there is no need to repeat it.
     name = shutdown_job_name(ctx.slot, last_shutdown_sequence(ctx.snapshot) + 1)
-    try:
-        ctx.deps.jobs.dry_run_create(_job_manifest(ctx, name), _requester_uid(ctx))
-    except JobNameConflictError as error:
-        raise job_name_conflict(ctx, error) from error
+    with waiting_for_job_name(ctx):
+        ctx.deps.jobs.dry_run_create(_job_manifest(ctx, name), (ctx.claim or ctx.slot).uid)
 
 
 def lock_slot(ctx: TransitionContext) -> None:
@@ -127,7 +126,7 @@ def lock_slot_for_job(ctx: TransitionContext) -> None:
 def cordon_and_drain_node(ctx: TransitionContext) -> None:
     """Cordon the Node and evict its pods, without waiting for them to exit."""
     if ctx.snapshot.needs_drain:  # Only an uncached read may conclude that the Node or its kubelet is gone.
-        _run_drain_step(ctx, ctx.snapshot)
+        _requeue_if_waiting(ctx, _advance_drain(ctx, ctx.snapshot))
 
 
 def wait_for_volumes(ctx: TransitionContext) -> None:
@@ -153,7 +152,7 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
         record = record.with_drain(snapshot.now.replace(microsecond=0), claim_drain_timeout(uncached))
         _write_record(ctx, record)
     refreshed = replace(snapshot, node=uncached.node, heartbeat=uncached.heartbeat)
-    _run_drain_step(ctx, refreshed)
+    _requeue_if_waiting(ctx, _advance_drain(ctx, refreshed))
 
 
 def wait_until_idle(ctx: TransitionContext) -> None:
@@ -173,15 +172,9 @@ def drain_node_again(ctx: TransitionContext) -> None:
 
 def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the shutdown Job, or find the one that an earlier try created."""
-    name = ShutdownProgress.read(ctx.slot).job_name
-    try:
-        ctx.job = ctx.deps.jobs.ensure(_job_manifest(ctx, name), _requester_uid(ctx))
-    except JobNameConflictError as error:
-        raise job_name_conflict(ctx, error) from error
-    except ApiError as error:
-        if error.refused:
-            rollback.roll_back(ctx.deps, ctx.snapshot, name, error.message)
-        raise
+    with waiting_for_job_name(ctx):
+        manifest = _job_manifest(ctx, ShutdownProgress.read(ctx.slot).job_name)
+        ctx.job = ctx.deps.jobs.ensure(manifest, (ctx.claim or ctx.slot).uid)
 
 
 def count_attempt(ctx: TransitionContext) -> None:
@@ -189,56 +182,26 @@ def count_attempt(ctx: TransitionContext) -> None:
 
     This happens before the Job can run, so that it is assumed to have run if it later disappears.
     """
-    name = ctx.require_job().name
+    name, record = ctx.require_job().name, ShutdownProgress.read(ctx.slot)
     attempt = next_shutdown_attempt(ctx.snapshot, ctx.deps.settings)
-    if isinstance(attempt, datetime):
-        attempt = 1  # A time instead of a number means that the attempts were used up. The count restarts.
-    with _roll_back_if_denied(ctx):
-        if ctx.claim is None:
-            _count_attempt_on_slot(ctx, name, attempt)
-        elif ctx.claim.status.shutdown_job_name != name:
-            updated = ctx.deps.claim_status.record_shutdown_attempt(ctx.claim, attempt, name)
-            # Later callbacks must see the updated claim.
-            claims = tuple(updated if claim.uid == updated.uid else claim for claim in ctx.snapshot.claims)
-            ctx.claim = updated
-            ctx.snapshot = replace(ctx.snapshot, claims=claims)
-
-
-def _count_attempt_on_slot(ctx: TransitionContext, job_name: str, attempt: int) -> None:
-    """Store the attempt in the progress record, unless the record is for another Job or has already counted it."""
-    record = ShutdownProgress.read(ctx.slot)
-    if record.job_name == job_name and record.last_attempt_job_name != job_name:
+    attempt = attempt if isinstance(attempt, int) else 1  # The attempts were used up, so the count restarts.
+    if ctx.claim is not None and ctx.claim.status.shutdown_job_name != name:
+        ctx.claim = updated = ctx.deps.claim_status.record_shutdown_attempt(ctx.claim, attempt, name)
+        claims = tuple(updated if claim.uid == updated.uid else claim for claim in ctx.snapshot.claims)
+        ctx.snapshot = replace(ctx.snapshot, claims=claims)
+    elif ctx.claim is None and record.job_name == name != record.last_attempt_job_name:
         _write_record(ctx, record.with_attempt(ctx.snapshot.now, attempt))
 
 
 def unsuspend_job(ctx: TransitionContext) -> None:
     """Unsuspend the Job, which then sends the power-off command, if the guards still pass on an uncached read."""
     job = ctx.require_job()
-    with _roll_back_if_denied(ctx):
-        blocked = try_unsuspend(ctx, Operation.SHUTDOWN_NODE)
-    if blocked is not None:
+    if blocked := try_unsuspend(ctx, Operation.SHUTDOWN_NODE):
         rollback.discard_job(ctx, blocked)
         raise RequeueError(blocked.until or ctx.deps.after_requeue_delay(ctx.snapshot.now))
     if job.suspended:  # `job` was read before `try_unsuspend`, so the Job has only just been unsuspended.
         message = f"the machine is being powered off by Job {job.name}"
         ctx.deps.recorder.event(ctx.slot, "Normal", events.SHUTDOWN_STARTED, message)
-
-
-@contextmanager
-def _roll_back_if_denied(ctx: TransitionContext) -> Iterator[None]:
-    """Delete the Job and undo the drain if the API server denies a request in the block."""
-    try:
-        yield
-    except ApiError as error:
-        if error.refused:
-            ctx.deps.jobs.delete(ctx.require_job())
-            rollback.roll_back(ctx.deps, ctx.snapshot, ctx.require_job().name, error.message)
-        raise
-
-
-def _run_drain_step(ctx: TransitionContext, snapshot: SlotSnapshot) -> None:
-    """Advance the drain, and raise `RequeueError` if it is not finished."""
-    _requeue_if_waiting(ctx, _advance_drain(ctx, snapshot))
 
 
 def _advance_drain(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait | None:
@@ -262,7 +225,7 @@ def _wait_for_next_claim(ctx: TransitionContext, snapshot: SlotSnapshot) -> Drai
     inputs = RequestInput(snapshot, ctx.deps.settings, ctx.deps.operator.with_uncached_reads())
     if (request := find_next_request(inputs)) is None:
         return None
-    waiting = conditions.still_requested(describe_next_claim(inputs, request))
+    waiting = conditions.waiting(conditions.STILL_REQUESTED, describe_next_claim(inputs, request))
     return DrainWait(ctx.deps.after_requeue_delay(snapshot.now), (waiting,))
 
 
@@ -277,15 +240,9 @@ def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
     raise RequeueError(wait.requeue_at, *wait.conditions)
 
 
-def _requester_uid(ctx: TransitionContext) -> str:
-    """Return the UID that the Job is created for: the claim's, or the slot's if there is no claim."""
-    return (ctx.claim or ctx.slot).uid
-
-
 def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownProgress:
     """Return the slot's progress record with a new shutdown started for this Job."""
-    # Repeated power cuts are not flapping, so shedding restarts the count.
-    window = timedelta(seconds=0 if ctx.snapshot.is_shed else ctx.deps.settings.flapping_window)
+    window = timedelta(seconds=ctx.deps.settings.flapping_window)
     record = ctx.snapshot.shutdown_progress.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
     evicted_once = record.evicted_once if current_drain_start(ctx.snapshot) else ()  # A retry continues the drain.
     return replace(record, evicted_once=evicted_once)
@@ -293,18 +250,16 @@ def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownProgress:
 
 def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str | None]) -> None:
     """Lock the slot, write the annotations and add the operator's finalizer in one patch. Update `ctx.slot`."""
-    finalizers = with_finalizer(ctx.slot)
-    ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations, finalizers=finalizers)
+    ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations, finalizers=with_finalizer(ctx.slot))
 
 
 def _write_record(ctx: TransitionContext, record: ShutdownProgress) -> None:
     """Write the record through `acquire`, which updates the slot lock and other annotations in one patch."""
-    annotations = record.to_annotation()
-    ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations)
+    ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, record.to_annotation())
 
 
 def _job_manifest(ctx: TransitionContext, name: str) -> JsonObject:
-    options = ctx.deps.options.jobs
-    pool_nodes = ctx.deps.pool_node_names()
-    command = activity.build_shutdown_command(replace(ctx.snapshot, slot=ctx.slot), options.driver_image())
-    return build_job(name, names.JOB_TYPE_SHUTDOWN, ctx.slot, ctx.claim, command, options, pool_nodes)
+    command = activity.build_shutdown_command(
+        replace(ctx.snapshot, slot=ctx.slot), ctx.deps.options.jobs.driver_image()
+    )
+    return ctx.deps.build_job(name, names.JOB_TYPE_SHUTDOWN, ctx.slot, ctx.claim, command)

@@ -12,11 +12,10 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job
-from homelab_api.driver_catalog import reports_state
 from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import has_check_container, job_timeout_start, was_unsuspended_by_operator
-from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, uses_wake_on_lan
+from homelab_autoscaler.lifecycle.jobs.command import CHECK_CONTAINER_SECONDS, confirms_power_off, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.observation.boot import Records, node_marker
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
@@ -129,12 +128,11 @@ def _with_evidence(
     ctx: TransitionContext, snapshot: SlotSnapshot, command: PowerOffCommand, result: DriverExit | None
 ) -> PowerOffCommand:
     """Add what the kubelet had last reported when the Job succeeded, and whether a startup may follow at once."""
-    slot, node, power = snapshot.slot, snapshot.node, snapshot.slot.spec.power
+    slot, node = snapshot.slot, snapshot.node
     if node is None:
         return command
-    steps = [(name, spec) for path, name, spec in (power.drivers() if power else ()) if ".startup." not in path]
     # SSH and Talos only see that the machine no longer responds. It may still be shutting down and miss a power-on.
-    is_confirmed = result and result.reported_power is PowerAction.OFF and steps and reports_state(*steps[-1])
+    is_confirmed = result and result.reported_power is PowerAction.OFF and confirms_power_off(slot)
     renewed_at = ctx.deps.heartbeats.last_renewal(node.name) if is_confirmed else None
     # Only Wake-on-LAN repeats its command until such a machine is off.
     repeats_until_off = uses_wake_on_lan(slot) and slot.spec.startup_timeout > snapshot.power_off_wait

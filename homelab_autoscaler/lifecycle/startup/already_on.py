@@ -16,9 +16,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import NodeClaim, PowerState
-from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.lock import LockHeldError
+from homelab_api.v2alpha1 import Group, NodeClaim, PowerState
 from homelab_autoscaler.lifecycle.operation.transition import OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.startup import launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
@@ -29,7 +27,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
-def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
+def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group) -> OperationEnd | datetime | None:
     """Run the claim's current step.
 
     Returns:
@@ -41,8 +39,6 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     if snapshot.identity.wrong_machine_message:
         return poll_at  # The Node is another slot's machine.
     if claim.committed and claim.status.started_at is not None:  # Steps 1 and 2 are done.
-        group = snapshot.group
-        assert group is not None  # The caller, `monitor.check`, returns early without a Group.
         return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at))
     # A Job, or a pod that has outlived its Job, could still send a power command. `stop_orphaned_pods` deletes such
     # pods and returns True while any remain.
@@ -71,10 +67,6 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     ctx = TransitionContext(deps, snapshot)
     ctx.claim = fresh_claim
     launch.add_claim_finalizer(ctx)
-    try:
-        launch.lock_slot_and_record_pending_shutdown(ctx)
-    except LockHeldError as error:
-        deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
-        raise
+    launch.lock_slot_and_record_pending_shutdown(ctx)
     message = f"machine {snapshot.slot.name} was already on"
     deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)

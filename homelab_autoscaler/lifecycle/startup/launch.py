@@ -15,18 +15,18 @@ from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.sources import FROM_USERS, source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
-from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
+from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
-from homelab_autoscaler.lifecycle.operation.unsuspend import job_name_conflict, try_unsuspend
+from homelab_autoscaler.lifecycle.operation.unsuspend import try_unsuspend, waiting_for_job_name
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import must_keep_relay_on
 from homelab_autoscaler.phase import Operation, describe_deletion
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime import patch_metadata, reread
+from homelab_autoscaler.runtime import reread
+from homelab_autoscaler.runtime.client.objects import add_finalizer
 from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
@@ -56,16 +56,14 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
     if node is not None and node.deleting:
         message = f"waiting to power on machine {snapshot.slot.name}, because {describe_deletion(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
-        raise RequeueError(None, conditions.node_deletion_pending(message))  # Wait for a watch event.
+        raise RequeueError(None, conditions.waiting(events.NODE_BEING_DELETED, message))  # Wait for a watch event.
 
 
 def check_job_is_allowed(ctx: TransitionContext) -> None:
     """Create the Job with server-side dry run, so that a Job that would be denied leaves no pending shutdown."""
-    try:
-        if ctx.job is None:
+    if ctx.job is None:
+        with waiting_for_job_name(ctx):
             ctx.deps.jobs.dry_run_create(_job_manifest(ctx), ctx.claim_uid)
-    except JobNameConflictError as error:
-        raise job_name_conflict(ctx, error) from error
 
 
 def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
@@ -79,11 +77,8 @@ def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
 
 def add_claim_finalizer(ctx: TransitionContext) -> None:
     """Add the claim's finalizer, so that deleting the claim from now on shuts the machine down first."""
-    claim = ctx.require_claim()
-    if claim.committed:  # It already has the finalizer.
-        return
-    finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
-    ctx.claim = patch_metadata(ctx.deps.client, claim, {"uid": claim.uid, "finalizers": finalizers})
+    if not ctx.require_claim().committed:
+        ctx.claim = add_finalizer(ctx.deps.client, ctx.require_claim(), names.FINALIZER_MACHINE)
 
 
 def delete_stale_node(ctx: TransitionContext) -> None:
@@ -96,17 +91,14 @@ def delete_stale_node(ctx: TransitionContext) -> None:
 
 def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the startup Job, or find the one that an earlier try created."""
-    try:
+    with waiting_for_job_name(ctx):
         ctx.job = ctx.deps.jobs.ensure(_job_manifest(ctx), ctx.claim_uid)
-    except JobNameConflictError as error:
-        raise job_name_conflict(ctx, error) from error
 
 
 def _job_manifest(ctx: TransitionContext) -> JsonObject:
     claim, options, keep_relay_on = ctx.require_claim(), ctx.deps.options.jobs, must_keep_relay_on(ctx.snapshot)
     command = build_power_command(ctx.slot, PowerAction.ON, options.driver_image(), keep_relay_on=keep_relay_on)
-    name = startup_job_name(claim.name, claim.uid)
-    return build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, options, ctx.deps.pool_node_names())
+    return ctx.deps.build_job(startup_job_name(claim.name, claim.uid), names.JOB_TYPE_STARTUP, ctx.slot, claim, command)
 
 
 def mark_claim_booting(ctx: TransitionContext) -> None:
@@ -124,8 +116,7 @@ def mark_claim_booting(ctx: TransitionContext) -> None:
 
 def unsuspend_job(ctx: TransitionContext) -> None:
     """Unsuspend the Job, which then sends the power-on command, if the uncached check passes."""
-    blocked = try_unsuspend(ctx, Operation.START_NODE)
-    if blocked is not None:
+    if blocked := try_unsuspend(ctx, Operation.START_NODE):
         discard_job(ctx, blocked)
         raise RequeueError(blocked.until or ctx.deps.after_requeue_delay(ctx.snapshot.now))
 
@@ -150,8 +141,7 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
     if is_delayed:
         # Update the claim first. A crash before the delete leaves a suspended Job, which is checked again.
         deps.claim_status.reset_startup(claim, f"Job {job.name} was cancelled: {blocked.message}")
-    never_ran = deps.jobs.cancel(job, keep_if_started=is_delayed)
-    if never_ran:
+    if deps.jobs.cancel(job, keep_if_started=is_delayed):
         deps.locks.release(ctx.slot, cancel_startup(ctx.slot, claim.uid))
     elif not is_delayed:  # After a delay, the Job may still be running, so the slot stays locked.
         deps.locks.release(ctx.slot)

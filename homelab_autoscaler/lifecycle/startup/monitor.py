@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import datetime, timedelta
+from functools import partial
 from typing import TYPE_CHECKING
 
 from homelab_api import names
@@ -27,7 +28,7 @@ from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
-from homelab_autoscaler.runtime import patch_metadata
+from homelab_autoscaler.runtime import patch_metadata, reread
 from homelab_autoscaler.slot.boot_record import cancel_startup
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.lock import LockKind
@@ -37,7 +38,6 @@ if TYPE_CHECKING:
     from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
     from homelab_autoscaler.settings import Settings
 
 
@@ -68,7 +68,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         return check_job(deps, snapshot, claim, job)
     if claim.phase is ClaimPhase.PENDING:
         # A pending claim has no startup Job to follow. It only makes progress here if its machine is already on.
-        return already_on.check(deps, snapshot, claim)
+        return already_on.check(deps, snapshot, claim, group)
     if awaits_startup_retry(claim) and snapshot.power is PowerState.OFF:
         return None  # The slot controller retries the startup.
     return _run_readiness_gate(deps, snapshot, claim, group, job)
@@ -132,7 +132,9 @@ def _run_readiness_gate(
             deps.client, snapshot.slot, {"annotations": Records(boot, PowerOffCommand()).changes(snapshot.slot)}
         )
         return deps.after_requeue_delay(snapshot.now)
-    return readiness.check(deps, snapshot, claim, group, replace(start, driver_exit=lambda: _driver_exit(deps, job)))
+    return readiness.check(
+        deps, snapshot, claim, group, replace(start, driver_exit=partial(deps.pods.driver_exit, job))
+    )
 
 
 def _has_found_unseen_boot(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
@@ -151,12 +153,6 @@ def _gate_start(snapshot: SlotSnapshot, claim: NodeClaim, job: Job | None) -> Ga
     # The node has a limited time to register, which counts from the power request. Use the best known time for it.
     requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended_at
     return GateStart(at=ended_at, power_requested_at=requested_at)
-
-
-def _driver_exit(deps: Dependencies, job: Job) -> DriverExit | None:
-    """Return the power driver's result, or None for a script or if the pod is gone."""
-    deps.pods.observe(job)
-    return deps.pods.driver_exit(job)
 
 
 def _stop_packets(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> bool:
@@ -190,11 +186,8 @@ def job_lost_condition(reason: str, message: str) -> Condition:
 
 def fail_claim(ctx: TransitionContext) -> None:
     """Fail the claim for its failed Job, unless it has been released or has ended in the meantime."""
-    claim = ctx.require_claim()
-    if not claim.is_starting_up:
-        return
-    fresh_claim = ctx.deps.client.get(NodeClaim, claim.name, claim.namespace)
-    if fresh_claim.uid == claim.uid and fresh_claim.is_starting_up:
+    fresh_claim = reread(ctx.deps.client, ctx.require_claim())
+    if fresh_claim and fresh_claim.is_starting_up:
         ctx.deps.claim_status.fail(fresh_claim, Reason(ctx.end.reason), ctx.end.message)
 
 

@@ -40,17 +40,17 @@ from homelab_autoscaler.lifecycle.node.patches import (
     on_demand_taint_patch,
     pool_change_patch,
     ready_patch,
-    undrain_patch,
 )
 from homelab_autoscaler.lifecycle.node.startup_taint import startup_taint_end, startup_taint_patches
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.observation.identity import foreign_namespace
 from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
+from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.rules.overdue import can_pass_gate
 from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.phase import unusable_reason
-from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime import get_or_none, reread
 from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
@@ -106,8 +106,27 @@ def check(
     """
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     deps.overdue_startups.observe(snapshot)
-    wait = _wait_for_node if snapshot.slot.spec.probe is None else _wait_for_probes
-    return wait(deps, snapshot, claim, group, _exclude_pauses(snapshot, start))
+    now, node = snapshot.now, snapshot.node
+    start, poll_at = _exclude_pauses(snapshot, start), now + timedelta(seconds=deps.settings.monitor_poll)
+    deadline, timeout = _time_limit(deps.settings, snapshot, claim, group, start)
+    is_open_ended = found_machine_running(snapshot)
+    may_wait = deadline is None or now < deadline or is_open_ended or _must_retry_after_timeout(deps, snapshot)
+    result: OperationEnd | datetime | None = None
+    if node is not None and _has_registered(snapshot, claim):
+        result, problem = _prepare_node(deps, snapshot, claim, start, can_retry=may_wait)
+        message = f"the node still cannot accept pods {format_duration(timeout)} after it registered: {problem}"
+    elif node is None and snapshot.is_usable:  # A standalone machine needs no preparation.
+        outlasted_at = snapshot.take_back.outlasted_at(None, now, deps.settings)
+        return outlasted_at or OperationEnd(EndEvent.JOB_COMPLETED, claim=claim, passed_gate=True)
+    else:
+        problem = message = "" if may_wait else _describe_missing_boot(snapshot, timeout, start.driver_exit())
+    if result is not None and not problem:
+        return result
+    if not may_wait:
+        return OperationEnd(EndEvent.JOB_TIMEOUT, reason=Reason.READINESS_GATE_TIMEOUT, message=message, claim=claim)
+    if (is_open_ended or cordon_pause_end(snapshot)) and deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
+        deps.locks.clear_stale(snapshot.slot)  # The wait may last for days, and no power command is involved.
+    return result or (deadline if deadline and now < deadline else poll_at)
 
 
 def times_out_at(
@@ -126,94 +145,81 @@ def _time_limit(
     A script that only sends a packet then gives the machine as much time as one that waits for the boot.
     """
     node, extra_seconds = snapshot.node, settings.extra_provision_time(group.spec.max_node_provision_time)
+    to_register = timedelta(seconds=settings.registration_timeout(snapshot.slot.spec.startup_timeout) + extra_seconds)
+    requested_at = start.power_requested_at or start.at
     if snapshot.slot.spec.probe is not None:
-        extra_seconds += settings.gate_timeout if snapshot.is_running else 0
-        timeout = _registration_timeout(settings, snapshot, extra_seconds)
-        return _TimeLimit((start.power_requested_at or start.at) + timeout, timeout)
-    if node is not None and _has_registered(snapshot, claim):
-        timeout = timedelta(seconds=settings.gate_timeout + extra_seconds)
-        due_at = _reused_node_due_at(settings, snapshot, claim, start, extra_seconds)
-        return _TimeLimit(max(start.at, node.metadata.creation_timestamp or start.at, due_at) + timeout, timeout)
-    timeout = _registration_timeout(settings, snapshot, extra_seconds)
-    if start.power_requested_at is None or is_outdated(snapshot.slot, node):
-        return _TimeLimit(None, timeout)  # A timeout would uncordon a machine that may yet power off.
-    return _TimeLimit(start.power_requested_at + timeout, timeout)
+        timeout = to_register + timedelta(seconds=settings.gate_timeout if snapshot.is_running else 0)
+        return _TimeLimit(requested_at + timeout, timeout)
+    if node is None or not _has_registered(snapshot, claim):
+        # With an outdated Node, a timeout would uncordon a machine that may yet power off.
+        has_limit = start.power_requested_at is not None and not is_outdated(snapshot.slot, node)
+        return _TimeLimit(requested_at + to_register if has_limit else None, to_register)
+    timeout, created_at = (
+        timedelta(seconds=settings.gate_timeout + extra_seconds),
+        node.metadata.creation_timestamp or start.at,
+    )
+    # Only the machine's own clock shows when a kept Node came back, so it gets the whole time to register.
+    is_kept = claim.status.power_requested_at is not None and created_at < claim.status.power_requested_at
+    return _TimeLimit(max(start.at, requested_at + to_register if is_kept else created_at) + timeout, timeout)
 
 
 def _has_registered(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    node = snapshot.node
-    return node is not None and not (is_outdated(snapshot.slot, node) or _is_from_before_power_request(node, claim))
+    """Return whether the Node is from this boot. A kept Node with no heartbeat since the power request is not."""
+    ready, requested_at = snapshot.node_ready_condition, claim.status.power_requested_at
+    lost_at = ready.last_transition_time if ready and ready.status == "Unknown" else None
+    is_old = is_outdated(snapshot.slot, snapshot.node) or (lost_at and requested_at and lost_at <= requested_at)
+    return snapshot.node is not None and not is_old
 
 
-def _wait_for_node(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
-) -> OperationEnd | datetime:
-    node = snapshot.node
-    deadline, timeout = _time_limit(deps.settings, snapshot, claim, group, start)
-    if node is None or deadline is None or not _has_registered(snapshot, claim):
-        return _wait_for_registration(deps, snapshot, claim, start, _TimeLimit(deadline, timeout))
-    registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
-    if found_machine_running(snapshot) or (snapshot.now >= deadline and _must_retry_after_timeout(deps, snapshot)):
-        deadline = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # Only the time of the next check.
-    can_retry = snapshot.now < deadline
-
-    # Label the Node, unless it belongs to a slot in another namespace or is another slot's machine.
-    patch_error = ""
+def _prepare_node(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, *, can_retry: bool
+) -> tuple[OperationEnd | datetime | None, str]:
+    """Label the Node, and open the gate if it is usable. Return the result or a requeue time, and any problem."""
+    node, group = snapshot.node, snapshot.group
+    assert node is not None
+    assert group is not None
     identity_problem = snapshot.namespace_conflict or snapshot.identity.wrong_machine_message
-    if not node.deleting and not identity_problem:
-        patch_error = _label_node(deps, snapshot, node, claim, can_retry=can_retry)
-    problem = patch_error or identity_problem or snapshot.observation.gate_blocker
-
-    requeue_at = deadline
-    if not problem:
-        # The machine may have the IDs of another slot whose Node is still Ready. If that Node is about to go Unknown,
-        # this is the other slot's machine under a new name. If it stays Ready, this is a clone, which is allowed.
-        identity_known_at = registered_at + timedelta(seconds=deps.settings.heartbeat_timeout * _UNKNOWN_AFTER_FACTOR)
-        # A machine that was only disconnected may still carry out its last power-off.
-        outlasted_at = snapshot.take_back.outlasted_at(node, snapshot.now, deps.settings)
-        if outlasted_at or (snapshot.identity.maybe_wrong_message and snapshot.now < identity_known_at):
-            return outlasted_at or identity_known_at
-        result, problem = _open_gate(deps, snapshot, claim, group, can_retry=can_retry)
-        if isinstance(result, OperationEnd) or not problem:
-            return result  # The gate has passed, or the uncached reads require another check.
-        requeue_at = result  # The last patch failed, so the gate's timeout still applies.
-
-    # The Node has a problem. Wait for it to be resolved until the deadline.
-    if not can_retry:
-        return _timeout(
-            claim, f"the node still cannot accept pods {format_duration(timeout)} after it registered: {problem}"
-        )
-    is_node_wait = found_machine_running(snapshot) or cordon_pause_end(snapshot) is not None
-    if is_node_wait and deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
-        deps.locks.clear_stale(snapshot.slot)  # The wait may last for days, and no power command is involved.
-    if patch_error:  # No watch event reports the end of a denial, so poll.
-        return min(deadline, deps.after_retry_interval(snapshot.now))
-    return requeue_at
+    if not (node.deleting or identity_problem) and (
+        error := _label_node(deps, snapshot, node, claim, can_retry=can_retry)
+    ):
+        return deps.after_retry_interval(snapshot.now), error  # No watch event reports the end of a denial.
+    if problem := identity_problem or snapshot.observation.gate_blocker:
+        return None, problem
+    # The machine may have the IDs of another slot whose Node is still Ready. If that Node is about to go Unknown, this
+    # is the other slot's machine under a new name. If it stays Ready, this is a clone, which is allowed.
+    registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
+    identity_known_at = registered_at + timedelta(seconds=deps.settings.heartbeat_timeout * _UNKNOWN_AFTER_FACTOR)
+    # A machine that was only disconnected may still carry out its last power-off.
+    outlasted_at = snapshot.take_back.outlasted_at(node, snapshot.now, deps.settings)
+    if outlasted_at or (snapshot.identity.maybe_wrong_message and snapshot.now < identity_known_at):
+        return outlasted_at or identity_known_at, ""
+    return _open_gate(deps, snapshot, claim, group, can_retry=can_retry)
 
 
-def _wait_for_probes(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
-) -> OperationEnd | datetime:
-    """The gate of a standalone machine. Its probe and its readiness probe have the timeouts of a Node."""
-    if snapshot.is_usable:
-        outlasted_at = snapshot.take_back.outlasted_at(None, snapshot.now, deps.settings)
-        return outlasted_at or OperationEnd(EndEvent.JOB_COMPLETED, claim=claim, passed_gate=True)
-    if found_machine_running(snapshot):
-        if deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
-            deps.locks.clear_stale(snapshot.slot)
-        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    deadline, timeout = _time_limit(deps.settings, snapshot, claim, group, start)
-    if deadline and snapshot.now < deadline:
-        return deadline
-    message = f"after {format_duration(timeout)}, {snapshot.unusable_reason}. Check the machine and spec.probe"
-    return _timeout(claim, f"{message}{_registration_hints(snapshot.slot, start.driver_exit())}")
+def _describe_missing_boot(snapshot: SlotSnapshot, timeout: timedelta, driver_exit: DriverExit | None) -> str:
+    """Return the message for a machine that has not come up, with what its power driver has reported."""
+    spec, duration = snapshot.slot.spec, format_duration(timeout)
+    if spec.probe:
+        parts = [f"after {duration}, {snapshot.unusable_reason}", "Check the machine and spec.probe"]
+    elif driver_exit and driver_exit.result.no_answer:
+        return f"node {snapshot.node_name} did not register within {duration}. {driver_exit.result.message}"
+    else:
+        fix = "Check that the machine boots and that its kubelet joins the cluster under that name"
+        parts = [f"node {snapshot.node_name} did not register within {duration}", fix]
+    if driver_exit and driver_exit.message:
+        parts.append(f"The power driver reported: {driver_exit.message}")
+    if driver_exit and driver_exit.changed_nothing:
+        parts.append("The machine may be hung")
+    if spec.power and spec.power.sleep is Sleep.RESTART:
+        parts.append("With spec.power.sleep: restart, the machine must restart its kubelet when it wakes")
+    return ". ".join(parts)
 
 
 def _must_retry_after_timeout(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """Return whether the gate keeps trying although its timeout has expired."""
-    if can_pass_gate(snapshot) and abs(snapshot.now - deps.operator.started_at) < timedelta(minutes=1):
-        return True  # The operator has only just started, so it has had no time to retry a failed patch.
-    return deps.overdue_startups.has_pods_to_protect(snapshot)
+    # An operator that has only just started has had no time to retry a failed patch.
+    is_new_process = abs(snapshot.now - deps.operator.started_at) < timedelta(minutes=1)
+    return (is_new_process and can_pass_gate(snapshot)) or deps.overdue_startups.has_pods_to_protect(snapshot)
 
 
 def _label_node(
@@ -256,49 +262,6 @@ def _patch_node(
     return patched, f"cannot update the labels, taints and annotations of node {node.name}: {error.message}"
 
 
-def _reused_node_due_at(
-    settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
-) -> datetime:
-    """Return the registration deadline if the Node is from an earlier boot, or else the start of the gate.
-
-    Only the machine's own clock shows when the kubelet of such a Node came back, so it gets the whole time to register.
-    """
-    created_at = snapshot.node.metadata.creation_timestamp if snapshot.node else None
-    requested_at = claim.status.power_requested_at
-    if created_at is None or requested_at is None or created_at >= requested_at:
-        return start.at
-    return (start.power_requested_at or start.at) + _registration_timeout(settings, snapshot, extra_seconds)
-
-
-def _is_from_before_power_request(node: CoreNode, claim: NodeClaim) -> bool:
-    """Return whether a kept Node has had no heartbeat since before this boot, which counts as not registered."""
-    ready, requested_at = node.condition("Ready"), claim.status.power_requested_at
-    if ready is None or ready.status != "Unknown" or ready.last_transition_time is None or requested_at is None:
-        return False
-    return ready.last_transition_time <= requested_at
-
-
-def _registration_timeout(settings: Settings, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:
-    return timedelta(seconds=settings.registration_timeout(snapshot.slot.spec.startup_timeout) + extra_seconds)
-
-
-def _wait_for_registration(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, limit: _TimeLimit
-) -> OperationEnd | datetime:
-    """Wait for the Node to register, or time out."""
-    deadline, timeout = limit
-    if deadline is None:
-        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    if snapshot.now < deadline:
-        return deadline
-    message = f"node {snapshot.node_name} did not register within {format_duration(timeout)}"
-    driver_exit = start.driver_exit()
-    if driver_exit is not None and driver_exit.result.no_answer:
-        return _timeout(claim, f"{message}. {driver_exit.result.message}")
-    message += ". Check that the machine boots and that its kubelet joins the cluster under that name"
-    return _timeout(claim, f"{message}{_registration_hints(snapshot.slot, driver_exit)}")
-
-
 def _open_gate(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, *, can_retry: bool
 ) -> tuple[OperationEnd | datetime, str]:
@@ -308,13 +271,8 @@ def _open_gate(
         The end of the startup or a requeue time, and the error of a failed Node patch or "".
     """
     retry_at = snapshot.now + timedelta(seconds=deps.settings.uncordon_retry_max)
-    try:
-        node = deps.client.get(CoreNode, snapshot.node_name)
-        fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
-    except NotFoundError:
-        return deps.after_requeue_delay(snapshot.now), ""
-    if fresh_claim.uid != claim.uid or not fresh_claim.is_starting_up:
-        # The claim is already deleting, terminal or ready.
+    node, fresh_claim = get_or_none(deps.client, CoreNode, snapshot.node_name), reread(deps.client, claim)
+    if node is None or fresh_claim is None or not fresh_claim.is_starting_up:
         return deps.after_requeue_delay(snapshot.now), ""
     if (
         foreign_namespace(node, snapshot.slot)
@@ -333,11 +291,7 @@ def _open_gate(
     if reason := deps.node_writer.protection_reason(node):
         message = f"{reason}, so it does not get the pool's labels and taints. {deps.protection.hint(node.name)}"
         deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message)
-    return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node, passed_gate=True), ""
-
-
-def _timeout(claim: NodeClaim, message: str) -> OperationEnd:
-    return OperationEnd(EndEvent.JOB_TIMEOUT, reason=Reason.READINESS_GATE_TIMEOUT, message=message, claim=claim)
+    return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, passed_gate=True), ""
 
 
 def gate_passed(ctx: TransitionContext) -> bool:
@@ -359,25 +313,9 @@ def mark_claim_ready(ctx: TransitionContext) -> None:
     log.info("machine ready", slot=ctx.slot.name, claim=claim.name, node=node_name)
 
 
-def unlock_and_report(ctx: TransitionContext) -> None:
-    """Release the lock, and report the slot as ready."""
-    claim, node = ctx.require_claim(), ctx.end.node
-    slot = ctx.deps.locks.release(ctx.slot)
-    other_claims = tuple(entry for entry in ctx.snapshot.claims if entry.uid != claim.uid)
-    ctx.deps.slot_status.write_from_uncached_node(
-        replace(ctx.snapshot, slot=slot, node=node, claims=(*other_claims, claim))
-    )
-
-
 def remove_own_cordon(ctx: TransitionContext) -> None:
     """Remove the operator's cordon, so that it does not outlive the failed startup."""
-    node = ctx.snapshot.node
-    if node is None or ctx.snapshot.namespace_conflict or ctx.snapshot.command.may_take_effect:
-        return
-    _, error = ctx.deps.node_writer.try_apply(node, undrain_patch(node))
-    if error is not None:
-        message = f"cannot uncordon node {node.name}: {error.message}. Run `kubectl uncordon {node.name}`"
-        ctx.deps.recorder.event(ctx.slot, "Warning", events.UNCORDON_DENIED, message)
+    rollback.remove_own_cordon(ctx.deps, ctx.snapshot)
 
 
 def fail_claim(ctx: TransitionContext) -> None:
@@ -391,14 +329,3 @@ def _exclude_pauses(snapshot: SlotSnapshot, start: GateStart) -> GateStart:
     """Move the gate's start times forward so that a pause does not count towards its timeouts."""
     requested_at = timeout_start(snapshot, start.power_requested_at) if start.power_requested_at is not None else None
     return replace(start, at=timeout_start(snapshot, start.at), power_requested_at=requested_at)
-
-
-def _registration_hints(slot: Node, driver_exit: DriverExit | None) -> str:
-    """Return hints on why the Node did not register, to append to the message. "" for a script."""
-    message = driver_exit.message if driver_exit else ""
-    hints = f". The power driver reported: {message}" if message else ""
-    if driver_exit is not None and driver_exit.changed_nothing:
-        hints += ". The machine may be hung"
-    if slot.spec.power is not None and slot.spec.power.sleep is Sleep.RESTART:
-        hints += ". With spec.power.sleep: restart, the machine must restart its kubelet when it wakes"
-    return hints

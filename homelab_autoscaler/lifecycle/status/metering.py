@@ -6,6 +6,7 @@ used, so metering never blocks a status write. See docs/design/energy.md.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -101,20 +102,15 @@ class Metering:
         if not slot.spec.may_have_meter or slot.status.energy is None:
             return None
         open_interval = slot.status.energy.without_days().open_interval
-        jobs_by_end: dict[datetime, Job] = {}
-        for job in jobs:
-            ended_at = job_ended_at(job) if job.succeeded and job_type(job) == expected_type else None
-            if ended_at is not None:
-                jobs_by_end[ended_at] = job
+        succeeded = (job for job in jobs if job.succeeded and job_type(job) == expected_type)
+        jobs_by_end = {ended_at: job for job in succeeded if (ended_at := job_ended_at(job))}
         if not jobs_by_end or max(jobs_by_end) < open_interval.start:
             return None
         job = jobs_by_end[max(jobs_by_end)]
         # The reading is in the power driver's termination message, which is known only after the pods were observed.
         if self._pods.observed_exit(job) is None:
-            try:
+            with suppress(ApiError):
                 self._pods.observe(job)
-            except ApiError:
-                return None
         driver_exit = self._pods.observed_exit(job)
         watt_hours = driver_exit.result.watt_hours if driver_exit else None
         return None if watt_hours is None else round(watt_hours * _JOULES_PER_WATT_HOUR)

@@ -56,3 +56,16 @@ def is_older(version: str, than: str) -> bool:
     if not (version.isdigit() and than.isdigit()):
         return False
     return int(version) < int(than)
+
+
+def add_finalizer(client: Client, obj: T, finalizer: str, **metadata: object) -> T:
+    """Add the finalizer and write `metadata` in one patch. See `patch_metadata`."""
+    return patch_metadata(
+        client, obj, {"uid": obj.uid, "finalizers": [*obj.metadata.finalizers, finalizer], **metadata}
+    )
+
+
+def remove_finalizer(client: Client, obj: T, finalizer: str) -> T:
+    """Remove the finalizer. See `patch_metadata`."""
+    kept = [entry for entry in obj.metadata.finalizers if entry != finalizer]
+    return patch_metadata(client, obj, {"uid": obj.uid, "finalizers": kept or None})

@@ -236,7 +236,11 @@ def _find_claim_blocker(inputs: RequestInput) -> BackendResult | None:
         jobs=snapshot.jobs,
         node=snapshot.node,
         reclaimed=snapshot.is_reclaimed and not snapshot.is_returning,
-        conflicting_slots=[slot.name for slot in inputs.operator.other_slots_for_node(snapshot.slot)],
+        conflicting_slots=[
+            slot.name
+            for slot in inputs.operator.protection.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
+            if slot.uid != snapshot.slot.uid
+        ],
         group=snapshot.group,
     )
     powered_on = snapshot.power is PowerState.ON

@@ -130,6 +130,19 @@ def test_node_that_ignores_its_shutdown_accepts_a_waiting_pod(create_household, 
     assert household.judges[node.name].accepts_pods
 
 
+def test_suspended_node_whose_node_object_was_deleted_gets_a_power_cycle(create_household):
+    household = create_household("nas", has_backup_node=True)
+    node = household.machines[-1]
+    act(household, Home.claim, node, 200)
+    act(household, Home.ignore_shutdowns, node, 0)
+    act(household, Home.unclaim, node, 60)
+    act(household, Home.suspend, node, 300)
+    assert household.cluster.node(node.name) is None
+    act(household, Home.repair, node, 0)
+    act(household, Home.deploy, node, 1200)
+    assert household.judges[node.name].accepts_pods
+
+
 def test_guest_that_loses_power_during_its_wake_job_is_started_again(create_household):
     household = create_household("hypervisor")
     _, guest = household.machines

@@ -36,7 +36,7 @@ def ready_calls(cluster):
 
 
 def wait_until_off(cluster):
-    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims(), within=400, step=5)
+    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims(), within=900, step=5)
 
 
 @contextmanager

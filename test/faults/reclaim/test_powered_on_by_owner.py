@@ -291,3 +291,16 @@ def test_claim_that_disappears_during_the_drain_for_an_owner_leaves_no_lost_job(
     cluster.run(10)
     assert "JobDeleted" not in cluster.reasons()
     assert job_commands(cluster) == []
+
+
+@pytest.mark.slow
+def test_restart_with_the_same_boot_id_after_a_confirmed_power_off_is_reclaimed(cluster):
+    """A node in a container has the boot ID of its host, and is back before Kubernetes notices the power-off."""
+    cluster.add_machine(slot=OWNED | redfish_slot_spec("m"), boot_seconds=3, suspends=True)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.until("off", lambda: cluster.power() == "off")
+    cluster.run(15)
+    cluster.press_power_button()
+    cluster.run(300)
+    assert is_left_to_owner(cluster)
+    assert job_commands(cluster) == ["on", "off"]

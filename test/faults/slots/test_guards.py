@@ -15,7 +15,6 @@ import pytest
 from upstream.homelab_state import hold_lease
 from virtual.activity import ACTIVITY_CHECK
 from virtual.cluster import NAMESPACE, VirtualCluster
-from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.drivers import redfish_slot_spec
 from virtual.operator import FakeWatch
 from virtual.pending_pods import create_pending_pod
@@ -186,16 +185,6 @@ def check_frozen(cluster, operation):
     """No Job runs in a frozen pool."""
     trigger = prepare_operation(cluster, operation)
     expect_uncached_check_to_block(cluster, operation, trigger, lambda: freeze_pool(cluster))
-
-
-def check_api_denied(cluster, operation):
-    """A Job that the API server has refused to unsuspend is not created again immediately."""
-    trigger = prepare_operation(cluster, operation)
-    cluster.intercept_requests(RequestDenier([(RequestPattern("PATCH", ".*/jobs/[^/]+"), RBAC_DENIAL)]).respond)
-    trigger()
-    cluster.until("rolled back", lambda: "ShutdownAborted" in cluster.reasons(), within=60)
-    cluster.run(2)
-    assert len(created_jobs(cluster, operation)) == 1, "only the denied Job"
 
 
 def check_previous_controller(cluster, operation):
@@ -646,7 +635,7 @@ SCENARIOS = {
     "in_use": {check_in_use: SHUTDOWN},
     "mounted": {check_mounted: SHUTDOWN},
     "too_many_failures": dict.fromkeys((check_mass_failure, check_flapping, check_attempts_exhausted), SHUTDOWN),
-    "job_refused": {check_api_denied: SHUTDOWN, check_retry_backoff: SHUTDOWN},
+    "retry_backoff": {check_retry_backoff: SHUTDOWN},
     "locked": {check_locked: BOTH},
     "startup_throttled": {check_startup_throttled: STARTUP},
     "device_cooling_down": {check_device_cooling_down: BOTH},

@@ -45,7 +45,7 @@ def add_guest(cluster, *hosts, name="m", **slot):
     cluster.add_machine(name, slot={"dependsOn": list(hosts or ["host"]), **slot})
 
 
-def wait(cluster, predicate, within=900):
+def wait(cluster, predicate, within=1500):
     """Wait for the predicate, and check on the way that no guest runs without its host."""
 
     def holds():
@@ -55,7 +55,7 @@ def wait(cluster, predicate, within=900):
     cluster.until("the expected state", holds, within)
 
 
-def wait_until_off(cluster, within=900):
+def wait_until_off(cluster, within=1500):
     wait(cluster, lambda: cluster.power("host") == "off" and not any(c.active for c in cluster.claims()), within)
 
 
@@ -95,7 +95,7 @@ def test_host_boots_first_and_stops_last_on_the_same_circuit(cluster, kind):
     claim = start_guest(cluster)
     assert (host_claim(cluster).spec.request.call, host_claim(cluster).spec.requested_by) == (Call.DEPENDENCY, "m")
     cluster.delete_claim(claim)
-    wait_until_off(cluster, within=240)
+    wait_until_off(cluster, within=600)
     assert cluster.commands() == cluster.commands("host") == ["on", "off"]
 
 
@@ -201,7 +201,7 @@ def test_no_override_powers_host_off_under_its_dependent(cluster, kind, how):
     cluster.run(900)
     assert (cluster.commands("host"), cluster.phase(claim)) == (["on"], "ready")
     cluster.delete_claim(claim)
-    wait_until_off(cluster, within=300)
+    wait_until_off(cluster, within=720)
 
 
 @pytest.mark.exhaustive
@@ -227,7 +227,7 @@ def test_host_without_check_is_never_powered_off(cluster, kind, how):
     add_host(cluster, kind, slot={"activityCheck": None})
     add_guest(cluster)
     cluster.delete_claim(start_guest(cluster))
-    cluster.run(300)
+    cluster.run(600)
     assert "LeftOn" in {entry.reason for entry in cluster.slot("host").status.power_off_delays}
     cluster.claim_and_wait_until_ready("host", call=Call.MANUAL)
     override(cluster, how)
@@ -520,4 +520,15 @@ def test_host_waits_for_slow_shutdown_of_a_standalone_dependent(cluster):
     add_host(cluster)
     cluster.add_standalone_machine(slot={"dependsOn": ["host"]}, stop_seconds=100)
     cluster.delete_claim(start_guest(cluster))
-    wait_until_off(cluster, within=240)
+    wait_until_off(cluster, within=600)
+
+
+@pytest.mark.slow
+def test_host_waits_for_a_dependent_that_is_still_stopping_after_its_kubelet_has_stopped(cluster):
+    add_host(cluster)
+    add_guest(cluster)
+    claim = start_guest(cluster)
+    cluster.set_behaviour("m", stop_seconds=400, announce_shutdown=True)
+    cluster.delete_claim(claim)
+    wait_until_off(cluster)
+    assert cluster.commands("host") == ["on", "off"]

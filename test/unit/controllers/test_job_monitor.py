@@ -46,7 +46,7 @@ def enqueued():
 @pytest.fixture
 def reconciler(monitor, clock, enqueued):
     job_monitor = JobMonitorReconciler(monitor, clock, POLL)
-    job_monitor.attach(enqueued.append)
+    job_monitor.enqueue = enqueued.append
     return job_monitor
 
 
@@ -101,10 +101,4 @@ def test_slot_registered_during_final_step_is_tracked_again(reconciler, monitor,
     monitor.during_step = None
     monitor.result = clock.now() + timedelta(seconds=5)
     reconciler.reconcile(enqueued.pop())
-    assert tracked_requests(reconciler, SLOT) == [SLOT]
-
-
-def test_slot_registered_before_attach_is_tracked(monitor, clock):
-    reconciler = JobMonitorReconciler(monitor, clock, POLL)
-    reconciler.track(*SLOT)
     assert tracked_requests(reconciler, SLOT) == [SLOT]

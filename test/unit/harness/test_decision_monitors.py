@@ -2,6 +2,7 @@
 
 import pytest
 from harness.monitors.decisions import (
+    KeptOnAfterManualBoot,
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
     NoPowerCycleWhileRequested,
@@ -618,3 +619,19 @@ def wake(history, slot):
 )
 def test_maintenance_wake_out_of_turn_is_detected(history, is_violation):
     assert detects(MaintenanceTakesTurns, history) == is_violation
+
+
+@pytest.mark.parametrize(
+    ("then", "is_violation"),
+    [
+        (lambda history: history.wait(30), True),
+        (lambda history: history.wait(120), False),
+        (lambda history: history.store(off={}), False),
+    ],
+    ids=["too early", "after keepFor", "after off"],
+)
+def test_shutdown_after_a_manual_boot_is_a_violation_during_keep_for(then, is_violation):
+    history = HistoryBuilder().put("group", "pool", by="", spec={"manualPowerOn": {"keepFor": "2m"}})
+    history = press_button(history.claim("c").delete("claim", "c"))
+    history.put("node", "node-m", by="", status={"nodeInfo": {"bootID": "new"}})
+    assert detects(KeptOnAfterManualBoot, shut_down(then(history))) == is_violation

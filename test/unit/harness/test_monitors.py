@@ -287,6 +287,7 @@ VIOLATIONS = {
         HostOutlastsDependents,
         lambda: guest_booted().power("off", "h").wait(20).command("on", "c-wake"),
     ),
+    "S21 just unplugged": (HostOutlastsDependents, lambda: guest_booted().unplug(60).command("off", "s", machine="h")),
     "S21 early shutdown": (HostOutlastsDependents, lambda: guest_booted().command("off", "s", machine="h")),
     "S18 claimed": (NoObsoleteJobUnsuspended, lambda: booted().job("s", "shutdown").unsuspend("s")),
     "S18 not claimed": (NoObsoleteJobUnsuspended, lambda: HistoryBuilder().job("s", "startup").unsuspend("s")),
@@ -487,7 +488,10 @@ VALID_SCENARIOS = {
         HostOutlastsDependents,
         lambda: guest_booted().power("off", "h").wait(5).command("on", "c-wake"),
     ),
-    "S21 unplugged": (HostOutlastsDependents, lambda: guest_booted().unplug(60).command("off", "s", machine="h")),
+    "S21 unplugged for long": (
+        HostOutlastsDependents,
+        lambda: guest_booted().unplug(500).wait(430).command("off", "s", machine="h"),
+    ),
     "S21": (HostOutlastsDependents, lambda: guest_booted().power("off").command("off", "s", machine="h")),
     "S18": (NoObsoleteJobUnsuspended, lambda: shut_down(delete_claim(booted()))),
     "S10": (AllowedTargets, lambda: shut_down(booted())),
@@ -640,11 +644,11 @@ def test_leaked_secret_is_detected_in_objects_requests_and_logs(leak):
 
 def test_every_monitor_has_violation_scenario():
     shown = {monitor for monitor, _ in VIOLATIONS.values()} | {NoSecretLeaks}
-    in_decision_tests = {f"S{number}" for number in (*range(13, 17), *range(22, 26))}
+    in_decision_tests = {f"S{number}" for number in (*range(12, 17), *range(22, 26))}
     in_decision_tests |= {"R6", "U1", "U2", "U3", "W1", "W2", "W3"}
     assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
     assert {monitor.guarantee for monitor in MONITORS} == {
         f"{letter}{number}"
         for letter, count in zip("SLHRUW", (25, 5, 4, 6, 3, 3), strict=True)
         for number in range(1, count + 1)
-    } - {"S12", "S17", "H3"}  # These numbers are unused.
+    } - {"S17", "H3"}  # These numbers are unused.

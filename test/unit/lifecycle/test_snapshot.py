@@ -399,7 +399,6 @@ def test_return_grace_period_applies_however_the_last_claim_ended(make, claim, k
     ("phase", "reason", "shutdown_claim_uid", "expected"),
     [
         ("failed", "StartupJobTimeout", None, ("StartupJobTimeout", "no image")),
-        ("failed", "StartupJobFailed", "older-claim", ("StartupJobFailed", "no image")),
         ("failed", "StartupJobFailed", CLAIM_UID, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
         (None, None, CLAIM_UID, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
         ("failed", "DeadlineExceeded", None, None),

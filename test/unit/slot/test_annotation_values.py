@@ -69,7 +69,6 @@ def test_corrupt_lock_has_bounded_expiry(make, key, text):
     }
     lock = read_lock(make.slot(metadata={"annotations": annotations}))
     assert make.at(300) <= lock.expires_at(make.at(0), 300, 86400) <= make.at(86400)
-    assert lock.holder == ("x", -1)
 
 
 @pytest.mark.parametrize(

@@ -275,7 +275,7 @@ class TestLockFormat:
         locks.acquire(slots.slot(), LockKind.SCALE_DOWN)
         next_leader = SlotLocks(slots, clock, Lease(transitions=6, identity="you"), WINDOW, DAY)
         next_leader.renew(slots.slot(), LockKind.SCALE_DOWN)
-        assert read_lock(slots.slot()).holder == ("you", 6)
+        assert read_lock(slots.slot()).owner == "you/6"
         assert next_leader.holds(slots.slot(), LockKind.SCALE_DOWN)
 
     def test_leader_of_recreated_lease_waits_for_expiry(self, make):

@@ -51,10 +51,10 @@ def test_reset_clears_attempts_and_keeps_shutdown_times(make):
     "end_drain",
     [
         lambda record, now: record.started(now, HOUR, "next", "somebody-else"),
-        lambda record, now: record.rolled_back("j"),
+        lambda record, now: record.rolled_back(),
         lambda record, now: record.with_attempts_reset(),
     ],
-    ids=["another claim", "its Job was denied", "the machine is off"],
+    ids=["another claim", "a reclaim", "the machine is off"],
 )
 def test_drain_timeout_is_cleared_when_its_drain_ends(make, end_drain):
     record = ShutdownProgress().started(make.now, HOUR, "j", "uid-c").with_drain(make.now, timedelta(seconds=30))
@@ -133,8 +133,7 @@ def test_job_that_never_ran_is_not_counted(make, before, after):
     assert record.without_attempt() == replace(
         expected, recent_shutdown_times=start_times, job_name="j", in_progress=True
     )
-    assert record.rolled_back("j") == replace(expected, recent_shutdown_times=(make.at(-20),))
-    assert record.rolled_back("other") == record
+    assert record.rolled_back() == replace(expected, recent_shutdown_times=(make.at(-20),))
     assert record.aborted() == replace(record, in_progress=False, recent_shutdown_times=start_times[:1])
 
 

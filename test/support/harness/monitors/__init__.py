@@ -19,6 +19,7 @@ from harness.monitors.claims import (
     ValidPhaseTransitions,
 )
 from harness.monitors.decisions import (
+    KeptOnAfterManualBoot,
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
     NoPowerCycleWhileRequested,
@@ -70,6 +71,7 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoJobsWhileReclaimed,
     AllowedTargets,
     NoSecretLeaks,
+    KeptOnAfterManualBoot,
     NoPowerOffUnderOwner,
     NoPowerCycleWhileRequested,
     NoCommandWithoutReason,

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from abc import abstractmethod
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import (
     REACTION_TIME,
     Monitor,
     annotations,
+    is_deleted_by_user,
     is_deleting,
+    is_required_off,
     job_slot,
     job_type,
     owner_uid,
@@ -19,7 +22,10 @@ from harness.monitors.base import (
 from harness.monitors.ground_truth import (
     GroundTruthMonitor,
     group_of,
+    has_kill_switch,
+    is_forced_off,
     is_frozen,
+    is_new_boot_id,
     is_on_battery,
     is_shed,
     is_start_blocked_by_ups,
@@ -29,6 +35,7 @@ from harness.monitors.ground_truth import (
 from harness.monitors.user_requests import read_record, request_ends
 from harness.record import ObjectChange, PowerCommand
 from homelab_api import names
+from homelab_api.meta import parse_duration
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
@@ -99,6 +106,56 @@ class UnsuspendMonitor(GroundTruthMonitor):
             changed_at = self._changed_at.pop(entry.uid, None)
             if changed_at is None or entry.at > changed_at + REACTION_TIME:
                 yield from self.check_unsuspend(job, entry.at, state)
+
+
+class KeptOnAfterManualBoot(UnsuspendMonitor):
+    """A machine that a person boots without a claim gets no shutdown during `manualPowerOn.keepFor`.
+
+    *Off*, a power test, a forced shutdown, an adoption and a user's deletion of its claim each end that time.
+    """
+
+    guarantee = "S12"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._booted_at: dict[str, datetime] = {}
+        self._slots_with_manual_start: set[str] = set()
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        yield from super().check(entry, state)
+        if isinstance(entry, PowerCommand) and entry.command == "on":
+            self._booted_at.pop(entry.machine, None)
+            self._slots_with_manual_start.discard(entry.machine)
+            if (entry.sender, entry.result) == (MANUAL_SENDER, "accepted") and not self._may_be_operators(entry, state):
+                self._slots_with_manual_start.add(entry.machine)
+        elif isinstance(entry, ObjectChange) and entry.kind == "node" and is_new_boot_id(entry):
+            for slot in list(self._slots_with_manual_start):
+                if node_of(slot, state) == entry.after and self.facts[slot].was_used and not state.claims(slot):
+                    self._booted_at[slot] = entry.at
+        for slot in list(self._booted_at):
+            record, is_deleted = (
+                read_record(state.objects.get(("slot", slot))),
+                any(map(is_deleted_by_user, state.claims(slot))),
+            )
+            if is_required_off(slot, entry.at, state) or has_kill_switch(slot, state) or record.adopted or is_deleted:
+                del self._booted_at[slot]
+
+    def _may_be_operators(self, start: PowerCommand, state: ReplayState) -> bool:
+        window = timedelta(seconds=state.history.settings.boot_window(None, None))
+        startups = (entry for entry in state.commands if (entry.machine, entry.command) == (start.machine, "on"))
+        return any(entry.sender != MANUAL_SENDER and start.at < entry.at + window for entry in startups)
+
+    def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
+        slot = job_slot(job)
+        keep_for = ((group_of(slot, state) or {}).get("spec", {}).get("manualPowerOn") or {}).get("keepFor")
+        is_early = (
+            keep_for
+            and slot in self._booted_at
+            and at < self._booted_at[slot] + parse_duration(keep_for) - REACTION_TIME
+        )
+        is_ordinary = job_type(job) == names.JOB_TYPE_SHUTDOWN and not is_forced_off(slot, at, state)
+        if is_early and is_ordinary and not self.has_owner(slot, state):
+            yield f"{slot} is shut down although a person powered it on less than {keep_for} ago"
 
 
 def _changes_user_request(change: ObjectChange, state: ReplayState) -> bool:

@@ -140,7 +140,7 @@ class GroundTruthMonitor(Monitor):
                 facts.powered_on_by_operator = facts.power_off_ordered = facts.failed_startup = False
 
     def _on_node(self, entry: ObjectChange, state: ReplayState) -> None:
-        if _boot_id(entry.after) in {"", _boot_id(entry.before)}:
+        if not is_new_boot_id(entry):
             return
         for slot, facts in self.facts.items():
             if (node_of(slot, state) or {}).get("metadata", {}).get("name") == entry.name:
@@ -295,10 +295,14 @@ def is_shed(slot: str, state: ReplayState) -> bool:
     return ups_state(slot, state) in {"Shedding", "Recovering"}
 
 
-def is_forced_off(slot: str, state: ReplayState) -> bool:
+def is_forced_off(slot: str, at: datetime, state: ReplayState) -> bool:
     """Return whether `--force`, a kill switch or a power cut forces the slot's shutdown."""
     off = read_record(state.objects.get(("slot", slot))).off
-    return bool(off and off.forced_at) or has_kill_switch(slot, state) or ups_state(slot, state) == "Shedding"
+    return (
+        bool(off and off.forced_at and not off.is_over(at))
+        or has_kill_switch(slot, state)
+        or ups_state(slot, state) == "Shedding"
+    )
 
 
 def is_start_blocked_by_ups(slot: str, state: ReplayState) -> bool:
@@ -328,6 +332,11 @@ def is_wake(command: PowerCommand, state: ReplayState) -> bool:
 
 def has_kill_switch(slot: str, state: ReplayState) -> bool:
     return any(body["spec"].get("killSwitch") for body in schedules_of(slot, state))
+
+
+def is_new_boot_id(change: ObjectChange) -> bool:
+    """Return whether a Node reports a boot ID that it did not have before."""
+    return _boot_id(change.after) not in {"", _boot_id(change.before)}
 
 
 def _boot_id(node: JsonObject | None) -> str:

@@ -28,7 +28,6 @@ from harness.monitors.ground_truth import (
     has_kill_switch,
     is_forced_off,
     is_frozen,
-    is_shed,
     is_start_blocked_by_ups,
     is_wake,
 )
@@ -189,7 +188,6 @@ class BoundedCommands(Monitor):
     """Limits hold for startup attempts, machines on per pool, power-ons per claim and shutdowns per hour.
 
     Once the hourly shutdown limit is reached, the next shutdown must be forced, or wait for the flapping pause.
-    A shutdown in a power cut restarts the count.
     """
 
     guarantee = "S6"
@@ -213,12 +211,14 @@ class BoundedCommands(Monitor):
             # A Job that was stopped before it ran is created again with the same name, and counts once.
             shutdowns = self._shutdowns.setdefault(job_slot(job), {})
             shutdowns.pop(job["metadata"]["name"], None)
-            if is_shed(job_slot(job), state):
-                shutdowns.clear()
             recent = [at for name, at in shutdowns.items() if at > entry.at - window and not sent_nothing(name, state)]
             shutdowns[job["metadata"]["name"]] = entry.at
             in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.shutdown_pause)
-            if len(recent) >= settings.flapping_limit and in_pause and not is_forced_off(job_slot(job), state):
+            if (
+                len(recent) >= settings.flapping_limit
+                and in_pause
+                and not is_forced_off(job_slot(job), entry.at, state)
+            ):
                 yield f"slot {job_slot(job)} was asked to stop {len(recent) + 1} times within {window}"
         if isinstance(entry, PowerCommand) and entry.command == "on" and entry.sender != MANUAL_SENDER:
             startups = (command for command in state.commands if command.command == "on")

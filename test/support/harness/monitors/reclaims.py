@@ -74,7 +74,7 @@ class NoPowerOffDuringReturnGrace(Monitor):
             job is not None
             and job_type(job) == names.JOB_TYPE_SHUTDOWN
             and _is_in_return_grace(job_slot(job), entry.at, state)
-            and not is_forced_off(job_slot(job), state)
+            and not is_forced_off(job_slot(job), entry.at, state)
         ):
             self._unsuspended_during_grace.add(job["metadata"]["name"])
         if (

@@ -6,6 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import Monitor, job_slot, job_type, unsuspended_job
+from harness.monitors.ground_truth import is_forced_off
 from harness.record import PowerChange, PowerCommand
 from homelab_api import names
 from homelab_simulation.machines.machine import MANUAL_SENDER
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
 _DETECTION_TIME: Final = timedelta(seconds=20)
 """One interval between probes, and the failed attempts that confirm a change."""
+_SILENT_DEPENDENT_TIME: Final = timedelta(minutes=7)
 
 
 class NoPowerOffWhileProbeFails(Monitor):
@@ -38,7 +40,8 @@ class NoPowerOffWhileProbeFails(Monitor):
 class HostOutlastsDependents(Monitor):
     """A Job powers a machine on only while its hosts are up. No Job powers a host off until that machine is off.
 
-    The operator needs some time to notice that a host has gone down, and cannot see a dependent that is hidden.
+    The operator needs some time to notice that a host has gone down. It cannot tell a dependent that has been unplugged
+    for a long time from one that is off, and a forced shutdown waits only for a dependent that it can see.
     """
 
     guarantee = "S21"
@@ -67,7 +70,11 @@ class HostOutlastsDependents(Monitor):
                     yield f"{entry.sender} powered {entry.machine} on although its host {host} is not up"
             return
         for dependent, by_job in self._started_by_job.items():
-            is_running = by_job and state.is_on(dependent) and not state.is_hidden(dependent, entry.at)
+            hidden_since = (
+                entry.at if is_forced_off(entry.machine, entry.at, state) else entry.at - _SILENT_DEPENDENT_TIME
+            )
+            looks_off = all(state.is_hidden(dependent, at) for at in (hidden_since, entry.at))
+            is_running = by_job and state.is_on(dependent) and not looks_off
             if is_running and entry.machine in state.slot_spec(dependent).get("dependsOn", ()):
                 yield f"{entry.sender} powered {entry.machine} off although {dependent} is on and depends on it"
 

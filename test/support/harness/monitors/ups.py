@@ -66,7 +66,7 @@ class NoClaimOrShutdownBeforeResume(UnsuspendMonitor):
     def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
         slot = job_slot(job)
         is_recovering = ups_state(slot, state) == "Recovering" and not is_on_battery(slot, at, state)
-        if is_recovering and job_type(job) == names.JOB_TYPE_SHUTDOWN and not is_forced_off(slot, state):
+        if is_recovering and job_type(job) == names.JOB_TYPE_SHUTDOWN and not is_forced_off(slot, at, state):
             yield f"Job {job['metadata']['name']} was unsuspended although power is back"
 
 
