@@ -100,7 +100,7 @@ TRANSITIONS: Final = (
     TransitionSpec(
         EndEvent.JOB_COMPLETED, STARTINGUP, READY,
         conditions=(readiness.gate_passed,),
-        before=(readiness.mark_claim_ready, startup_monitor.unlock),
+        before=(readiness.mark_claim_ready, readiness.unlock_and_report),
     ),
     # The claim was released while the Job ran, so the readiness gate was skipped. A shutdown follows.
     TransitionSpec(

@@ -64,15 +64,18 @@ def _observe(
     snapshot = replace(snapshot, node=node)
     boot, command = snapshot.records
     if snapshot.power is PowerState.OFF and (node is None or node.status_unknown):
-        # A machine that is only disconnected may still be stopping, and the claim must not get that boot.
+        # A machine that is only disconnected may still be stopping, so the claim must not become ready yet.
         is_awaited = snapshot.live_claim is not None and not snapshot.slot.may_suspend
         return Records(boot, replace(command, is_stopping=command.is_stopping and is_awaited)), None
     outlasted_at = snapshot.take_back.outlasted_at(node, snapshot.now, deps.settings)
     if outlasted_at is not None and snapshot.now >= outlasted_at:
         return Records(boot, PowerOffCommand(error=command.error, failure=command.failure)), None
-    if node is None or not (command.last_heartbeat or (command.node_before and snapshot.slot.may_suspend)):
+    # A container restarts with its host's boot ID. By the end of the settle time, any other boot has reported a new ID.
+    is_settled = command.at and snapshot.now >= command.at + timedelta(seconds=snapshot.power_off_wait)
+    may_keep_boot_id = snapshot.slot.may_suspend or (command.last_heartbeat and is_settled)
+    if node is None or not (command.node_before and may_keep_boot_id):
         return snapshot.records, outlasted_at
-    # A short sleep, or the restart of a container, does not change the Node. Only its Lease shows it. Poll that.
+    # A short absence does not change the Node. Only its Lease shows the return, and Leases are not watched.
     poll_at = snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds)
     return current_records(snapshot, has_resumed=_has_resumed(deps, snapshot)), poll_at
 

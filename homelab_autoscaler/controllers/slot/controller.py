@@ -55,7 +55,7 @@ def reconcile_slot(steps: Steps) -> bool:
     if not _may_operate(steps):
         return True
     with steps.ignoring_denials():
-        if not (_finish_earlier_work(steps) or _find_requests(steps) or _act(steps)):
+        if not (_finish_earlier_work(steps) or _serve_requests(steps) or _act(steps)):
             steps.run(cleanup.clear_stale_lock, cleanup.clean_up_powered_off, probe_power)
     with steps.ignoring_denials():
         steps.run(partial(activity.check_activity, result=steps.result))
@@ -109,7 +109,7 @@ def _finish_earlier_work(steps: Steps) -> bool:
     )
 
 
-def _find_requests(steps: Steps) -> bool:
+def _serve_requests(steps: Steps) -> bool:
     """Keep one claim alive while any request for the machine counts."""
     return steps.run(requests.list_requests_on_claim, requests.sync_node, requests.sync_claim)
 

@@ -26,7 +26,7 @@ class Result(Enum):
     RECLAIMED = "Drained, then reclaimed for its owner"
     WAITS = "Waits"
     WAITS_FOR_OFF = "Waits for `keep-off`"
-    WAITS_FOR_SHED_NODES = "Ignored. A power cut first waits for the nodes that it shuts down"
+    WAITS_FOR_SHED_NODES = "Ignored. In a power cut, waits until the nodes that mount it have shut down"
     WAITS_FOR_DRAIN = "Waits, as the pool's `drain` specifies"
     DELETES_POD = "The pod is deleted"
     IGNORED = "Ignored"
@@ -89,18 +89,19 @@ GUARDS: Final = (
 
     Guard("The node is protected, or it is not certain which machine or power device this is",
           shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
-    Guard("The machine has an owner, and runs a [boot without a claim](../design/boots.md)",
+    Guard("The machine has an owner, and runs a [boot without a claim](../design/boots.md). `keep-off` or a kill "
+          "switch ends this if the machine has a claim",
           shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
-    Guard("A host, a standalone machine or a machine with an owner does not respond. Any machine stopped responding "
-          "while in use, or never booted and cannot be reached. The slot has no shutdown",
+    Guard("The machine does not respond, and it is a host, is standalone, has an owner, was in use or has never "
+          "booted. This row also applies if the slot has no shutdown",
           shutdown.unreachable, NO_COMMAND, NO_COMMAND),
     Guard("A standalone machine has no activity check",
           use.no_check, Result.WAITS_FOR_OFF, IGNORED),
     Guard("The pool is recovering from a power cut",
           shutdown.recovering, WAITS, IGNORED),
-    Guard("A waiting time runs: for a new slot, after a boot without a claim, or after `return`",
+    Guard("A grace period is active: for a new slot, after a boot without a claim, or after `return`",
           shutdown.waiting_time, WAITS, IGNORED),
-    Guard("A dependent is running",
+    Guard("A dependent is running, or [has just stopped responding](../design/standalone-machines.md)",
           use.dependent_running, WAITS, WAITS),
     Guard("The check of a standalone machine or a host reports a guest, even one without a slot",
           use.guest_running, WAITS, WAITS),
@@ -112,8 +113,8 @@ GUARDS: Final = (
           use.mounted, WAITS, Result.WAITS_FOR_SHED_NODES),
     Guard("A pod cannot be evicted",
           None, Result.WAITS_FOR_DRAIN, Result.DELETES_POD),
-    Guard("Many machines of the pool stopped responding at once, or this machine had too many recent or failed "
-          "shutdowns, or two in a row after which it booted at once",
+    Guard("Many machines of the pool stopped responding together. This row also applies after too many recent or "
+          "failed shutdowns, and if the machine restarted immediately after its last two",
           shutdown.too_many_failures, WAITS, IGNORED),
 
     Guard("The last Job ended without a command a short time ago",

@@ -14,7 +14,7 @@ from homelab_autoscaler.phase import next_event
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.core import Job
+    from homelab_api.core import CoreNode, Job
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -41,6 +41,7 @@ class OperationEnd:
         reason: The reason for the claim's status or for the Kubernetes warning Event.
         message: What went wrong, for users.
         claim: The claim as the monitor last read or wrote it.
+        node: The Node that passed the readiness gate.
         never_ran: No power command was sent: no container ran, or the power driver reported that it sent nothing.
         failure: The cause of a shutdown Job's failure, if it needs its own handling.
         last_error: The error that the power driver or the pod reported.
@@ -52,6 +53,7 @@ class OperationEnd:
     reason: str = ""
     message: str = ""
     claim: NodeClaim | None = None
+    node: CoreNode | None = None
     never_ran: bool = False
     failure: Failure | None = None
     last_error: str = ""

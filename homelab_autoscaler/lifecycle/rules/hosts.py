@@ -95,7 +95,7 @@ def find_running_dependent(host: SlotSnapshot) -> str:
     """Return the name of a dependent that may be on, starting or stopping, or "".
 
     A silent dependent may be stopping, rebooting or disconnected, so it counts for a while, unless its power device has
-    confirmed that it is off. A forced shutdown waits less. Afterwards, the host's activity check alone decides.
+    confirmed that it is off. A forced shutdown only waits briefly after the dependent's own shutdown.
     """
     wait = timedelta(seconds=host.power_off_wait) if host.is_forced_off else _SILENT_DEPENDENT_WAIT
     for dependent in host.dependents:

@@ -79,7 +79,7 @@ class GateStart:
     Attributes:
         at: When the startup Job ended, or when the claim got the machine if there is no Job.
         power_requested_at: When the startup Job started. None if the Job is missing or the machine was already on.
-            There is then no registration timeout, and only the claim's deadline applies.
+            A Node then has no registration timeout, and only the claim's deadline applies.
         driver_exit: Returns the power driver's result, or None for a script. Called only if the Node does not register.
     """
 
@@ -282,7 +282,7 @@ def _open_gate(
         return retry_at, ""
     if taint_end := startup_taint_end(node, snapshot.now):
         return taint_end, ""  # No watch event reports that the taint has expired.
-    # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
+    # Restore the remembered metadata first. A denial is reported, but is no reason to power the machine off.
     node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
     patch = ready_patch(node, snapshot.slot, group, fresh_claim)
     node, patch_error = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
@@ -291,7 +291,7 @@ def _open_gate(
     if reason := deps.node_writer.protection_reason(node):
         message = f"{reason}, so it does not get the pool's labels and taints. {deps.protection.hint(node.name)}"
         deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message)
-    return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, passed_gate=True), ""
+    return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node, passed_gate=True), ""
 
 
 def gate_passed(ctx: TransitionContext) -> bool:
@@ -311,6 +311,13 @@ def mark_claim_ready(ctx: TransitionContext) -> None:
     reason = Reason.MACHINE_READY if claim.status.job_name else Reason.MACHINE_ADOPTED
     ctx.claim = ctx.deps.claim_status.transition(claim, ClaimPhase.READY, reason, nodeName=node_name)
     log.info("machine ready", slot=ctx.slot.name, claim=claim.name, node=node_name)
+
+
+def unlock_and_report(ctx: TransitionContext) -> None:
+    """Release the lock, and report the slot as ready."""
+    claim, slot = ctx.require_claim(), ctx.deps.locks.release(ctx.slot)
+    claims = tuple(claim if entry.uid == claim.uid else entry for entry in ctx.snapshot.claims)
+    ctx.deps.slot_status.write_from_uncached_node(replace(ctx.snapshot, slot=slot, node=ctx.end.node, claims=claims))
 
 
 def remove_own_cordon(ctx: TransitionContext) -> None:

@@ -1,10 +1,12 @@
 """Writes a slot's phase, display status, history and conditions, using optimistic concurrency.
 
-Two controllers write the phase, and the display status with it:
+Three callers write the phase, and the display status with it:
 
 - The observation controller (`write_observed`) writes it together with `powerState`.
 - The slot controller (`write_reconciled`) writes it only if its snapshot shows the recorded `powerState`. Otherwise the
   two controllers saw different states of the machine, and the observation controller's phase stays.
+- The readiness gate (`write_from_uncached_node`) has just read the Kubernetes Node from the API server, so it skips
+  that comparison.
 
 The phase, the display status and `powerState` are only informational. No power decision reads them.
 """
@@ -93,6 +95,11 @@ class SlotStatusWriter:
         if snapshot.slot.status.power_state is not snapshot.power:
             fields["powerState"] = snapshot.power.value
         return self._write(snapshot, fields, conditions)
+
+    def write_from_uncached_node(self, snapshot: SlotSnapshot) -> bool:
+        """Write the phase from an uncached Node, ignoring the recorded `powerState`. Return False on a conflict."""
+        conditions = _merged_conditions(snapshot, ())
+        return self._write(snapshot, self._state_fields(snapshot, conditions), conditions)
 
     def set_conditions(self, slot: Node, *changes: Condition, drop: Sequence[str] = ()) -> None:
         """Merge single conditions into the status, and remove those whose type is in `drop`.

@@ -133,14 +133,11 @@ def test_workstation_stays_on_while_its_kubelet_is_missing(pool, installation, c
 
     cluster.until("the slot reports it", lambda: condition_is(pool.slot(machine), "NeedsHuman"))
     cluster.until("the claim is gone", lambda: not pool.claims(machine))
-    machine.run("systemctl start kubelet")
-    cluster.until("the machine is reclaimed", lambda: pool.phase(machine) == "reclaimed")
-    assert not condition_is(pool.slot(machine), "NeedsHuman")
     assert (machine.is_on(), pool.commands(machine)) == (True, ["on"])
-    set_power_manually(machine, on=False)
-    cluster.until("the heartbeat has stopped", lambda: not condition_is(machine.node(), "Ready"))
-    installation.command("return", machine.name, IN_POOLS)
-    cluster.until("the reclaim has ended", lambda: not cluster.items(RECLAIMS))
+    machine.run("systemctl start kubelet")  # This is still the operator's boot.
+    pool.until_off(machine)
+    assert not condition_is(pool.slot(machine), "NeedsHuman")
+    assert pool.commands(machine) == ["on", "off"]
     installation.doctor()
 
 

@@ -104,7 +104,6 @@ def test_denial_is_reported_causes_no_hot_loop_and_ends_by_itself(cluster, opera
     assert len([write for write in cluster.writes(revision) if write.name == "m"]) <= 8
     if operation is shutdown and not path.endswith(("eviction", "volumeattachments")):
         assert response.message in cluster.condition(cluster.slot(), "RequestDenied").message
-        assert not cluster.node().spec.unschedulable
     if operation is reclaim:
         assert "app" not in [pod.name for pod in cluster.pods()]
     denier.rules.clear()

@@ -6,6 +6,7 @@ from harness.faults import matchers
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.boot_record import Boot
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 
@@ -66,7 +67,7 @@ def test_renewed_lock_is_not_acquired_based_on_stale_cache(machine_harness):
     with proxy.frozen("slots"):
         machine_harness.add_foreign_lock(1.5)
         lock_write.release()
-        machine_harness.pool.until("it was tried again", lambda: sum(map(matchers.takes_lock, proxy.requests)) >= 2)
+        machine_harness.pool.until("the next reconcile has run", lambda: Boot.read(machine_harness.slot).claim_uid)
         assert machine_harness.slot.metadata.annotations["homelab-autoscaler.dev/lock-owner"] == "somebody/7"
         assert machine_harness.pool.jobs() == []
     machine_harness.until_phase(claim, "ready")

@@ -180,7 +180,7 @@ def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cl
     for name in ("a", "b"):
         cluster.add_machine(name, provider_id="vsphere://")
         cluster.claim_and_wait_until_ready(name)
-    cluster.run(5)
+    cluster.run(cluster.settings.idle_resync)
     for name, other in (("a", "node-b"), ("b", "node-a")):
         condition = _shared_id_condition(cluster, name)
 

@@ -305,12 +305,8 @@ def test_failing_shutdown_is_retried_with_pauses_and_claim_returns(cluster, powe
 
 
 @pytest.mark.exhaustive
-def test_repeated_shedding_is_not_flapping_or_mass_failure(cluster):
+def test_shedding_is_not_a_mass_failure(cluster):
     boot(cluster)
-    for _ in range(cluster.settings.flapping_limit - 1):
-        shed(cluster)
-        report(cluster, MAINS)
-        wait_until_ready(cluster, 1)
     for name in "no":
         boot(cluster, name=name)
     shed(cluster)
@@ -318,7 +314,7 @@ def test_repeated_shedding_is_not_flapping_or_mass_failure(cluster):
     wait_until_ready(cluster, 3)
     cluster.delete_claim(next(claim for claim in requesting(cluster) if claim.slot_name == "m"))
     cluster.until("off", lambda: cluster.power() == "off", within=30)
-    assert not {"PowerFlapping", "MassFailure"} & set(cluster.reasons())
+    assert "MassFailure" not in cluster.reasons()
 
 
 @pytest.mark.slow

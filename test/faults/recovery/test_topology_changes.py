@@ -36,7 +36,7 @@ def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable
     move_operator(cluster, "host")
-    cluster.until("idle", lambda: is_off_and_idle(cluster), step=5)
+    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims(), step=5)
     assert cluster.commands() == ["on", "off"]
     assert not cluster.condition(cluster.slot(), "Protected")
 
