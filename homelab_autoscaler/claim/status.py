@@ -372,8 +372,9 @@ def publish_condition_warnings(recorder: EventRecorder, obj: Node | NodeClaim, c
     conditions as new, and the event would never be published.
     """
     for change in changes:
-        if change.type not in WARNING_CONDITIONS or change.status != "True":
-            continue
-        if not any(existing.type == change.type and existing.status == "True" for existing in obj.status.conditions):
+        is_new = not any(
+            existing.type == change.type and existing.status == "True" for existing in obj.status.conditions
+        )
+        if change.type in WARNING_CONDITIONS and change.status == "True" and is_new:
             # A repeat after a failed write is dropped even if its message differs.
             recorder.event(obj, "Warning", change.type, change.message, dedupe=DEDUPE_BY_REASON)

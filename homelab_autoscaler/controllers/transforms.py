@@ -17,8 +17,7 @@ if TYPE_CHECKING:
 
 _USED_STATUS_FIELDS: Final = frozenset(field.alias or name for name, field in NodeStatus.model_fields.items())
 _USED_NODE_INFO_FIELDS: Final = frozenset(field.alias or name for name, field in NodeInfo.model_fields.items())
-_USED_CONDITION_TYPES: Final = frozenset({"Ready", SUSPENDED})
-_USED_ADDRESS_TYPES: Final = frozenset({INTERNAL_IP})
+_USED_TYPES: Final = {"conditions": {"Ready", SUSPENDED}, "addresses": {INTERNAL_IP}}
 
 
 def trim_node(node: JsonObject) -> JsonObject:
@@ -31,21 +30,13 @@ def trim_node(node: JsonObject) -> JsonObject:
     if not isinstance(status, dict):
         return node
     kept = {key: value for key, value in status.items() if key in _USED_STATUS_FIELDS}
-    info = status.get("nodeInfo")
-    conditions = status.get("conditions")
-    addresses = status.get("addresses")
-    if isinstance(info, dict):
+    if isinstance(info := status.get("nodeInfo"), dict):
         kept["nodeInfo"] = {key: value for key, value in info.items() if key in _USED_NODE_INFO_FIELDS}
-    if isinstance(conditions, list):
-        kept["conditions"] = [entry for entry in conditions if _should_keep(entry, _USED_CONDITION_TYPES)]
-    if isinstance(addresses, list):
-        kept["addresses"] = [entry for entry in addresses if _should_keep(entry, _USED_ADDRESS_TYPES)]
+    for key, used_types in _USED_TYPES.items():
+        if isinstance(entries := status.get(key), list):
+            # Keep malformed entries, so that model validation reports them.
+            kept[key] = [entry for entry in entries if not isinstance(entry, dict) or entry.get("type") in used_types]
     return node if kept == status else {**node, "status": kept}
-
-
-def _should_keep(entry: object, used_types: frozenset[str]) -> bool:
-    # Keep malformed entries, so that model validation reports them.
-    return not isinstance(entry, dict) or entry.get("type") in used_types
 
 
 def trim_job(job: JsonObject) -> JsonObject:

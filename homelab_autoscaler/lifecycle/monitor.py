@@ -65,8 +65,7 @@ def needs_monitor(snapshot: SlotSnapshot) -> bool:
         return False
     if any(not job.suspended for job in snapshot.unfinished_jobs()):
         return True  # Suspended Jobs do not count. The slot controller resumes or deletes them.
-    claim = snapshot.owning_claim
-    if claim is None or not claim.wants_machine:
+    if (claim := snapshot.live_claim) is None:
         return False
     if claim.phase is ClaimPhase.PENDING:
         # The machine is already on and needs no Job, or the claim's Job has failed and that is not recorded yet.

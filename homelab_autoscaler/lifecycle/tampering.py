@@ -43,14 +43,10 @@ def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     A startup Job or leave Job is reported in a warning event. For a shutdown Job, the shutdown is ended with an unknown
     result. If no shutdown is waiting for its end to be recorded, the Job is deleted without a report.
     """
-    if snapshot.is_reclaimed:
-        return False  # The reclaim controller deletes all Jobs of the slot.
-    found = False
-    for job in snapshot.jobs:
-        tampering = None if job.deleting else _detect_tampering(job)
-        if tampering is None:
-            continue
-        found = True
+    # During a reclaim, the reclaim controller deletes all Jobs of the slot.
+    jobs = () if snapshot.is_reclaimed else (job for job in snapshot.jobs if not job.deleting)
+    found = [(job, tampering) for job in jobs if (tampering := _detect_tampering(job))]
+    for job, tampering in found:
         if job_type(job) != names.JOB_TYPE_SHUTDOWN:
             _report_non_shutdown_job(deps, snapshot, job, tampering)
         elif snapshot.unrecorded_operation() is Operation.SHUTDOWN_NODE:
@@ -58,7 +54,7 @@ def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
             end = OperationEnd(EndEvent.FORCE_CLEANUP, job.name, tampering.reason, tampering.message)
             end_operation(deps, snapshot, end)
         deps.jobs.delete(job)
-    return found
+    return bool(found)
 
 
 def _report_non_shutdown_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job, tampering: _Tampering) -> None:

@@ -129,5 +129,6 @@ def _is_drain_obsolete(snapshot: SlotSnapshot) -> bool:
 
     While a shutdown Job runs, and shortly afterwards, the machine may be powering off and the claim must wait.
     """
-    is_requested = snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine
-    return is_requested and snapshot.settle_until() is None and not snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
+    return bool(snapshot.live_claim) and not (
+        snapshot.settle_until() or snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
+    )

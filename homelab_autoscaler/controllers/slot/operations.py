@@ -83,8 +83,10 @@ def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     operation = snapshot.unrecorded_operation()
     if operation is Operation.SHUTDOWN_NODE and snapshot.unrecorded_shutdown_job:
         return _record_finished_shutdown(deps, snapshot, snapshot.unrecorded_shutdown_job)
-    if operation is Operation.START_NODE and snapshot.unrecorded_startup_job and snapshot.owning_claim:
-        return _record_finished_startup(deps, snapshot, snapshot.unrecorded_startup_job, snapshot.owning_claim)
+    # The Job monitor follows the startup of a claim that still wants its machine.
+    job, claim = snapshot.unrecorded_startup_job, snapshot.owning_claim
+    if operation is Operation.START_NODE and job and claim and not claim.wants_machine:
+        return _record_finished_startup(deps, snapshot, job, claim)
     return CONTINUE
 
 
@@ -103,8 +105,6 @@ def _record_finished_startup(
     deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job, claim: NodeClaim
 ) -> StepResult:
     """End the startup of a claim that no longer wants its machine with its Job's result."""
-    if claim.wants_machine:
-        return CONTINUE  # The Job monitor follows this startup.
     if lock_error := deps.locks.conflict(snapshot.slot):
         return _report_lock(deps, snapshot, lock_error) | STOP
     if not deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
@@ -231,8 +231,7 @@ def _report_deferred(deps: ControllerDependencies, snapshot: SlotSnapshot, messa
 
     The result hands the slot to the Job monitor if an operation is in progress.
     """
-    is_startup = snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine
-    reason = events.SCALE_UP_DEFERRED if is_startup else events.SCALE_DOWN_DEFERRED
+    reason = events.SCALE_UP_DEFERRED if snapshot.live_claim else events.SCALE_DOWN_DEFERRED
     deps.recorder.event(snapshot.slot, "Normal", reason, message)
     return StepResult(monitor=needs_monitor(snapshot))
 

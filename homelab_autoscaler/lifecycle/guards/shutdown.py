@@ -61,16 +61,14 @@ def too_many_failures(inputs: GuardInput) -> Blocked | None:
 
 def still_requested(inputs: GuardInput) -> Blocked | None:
     """A machine that is wanted gets a new claim instead of a shutdown, except one power cycle after a failed boot."""
-    request = find_next_request(inputs.request_input)
-    if request is None:
+    if (request := find_next_request(inputs.request_input)) is None:
         return None
     return Blocked(STILL_REQUESTED, describe_next_claim(inputs.request_input, request), inputs.retry_at)
 
 
 def kept_on(inputs: GuardInput) -> Blocked | None:
     """A machine without an owner stays on for a while after a boot without a claim."""
-    until = inputs.snapshot.kept_on_until
-    if until is None:
+    if (until := inputs.snapshot.kept_on_until) is None:
         return None
     message = f"the machine was powered on manually, so it stays on until {format_time(until)}"
     return Blocked(events.POWERED_ON_MANUALLY, message, until)

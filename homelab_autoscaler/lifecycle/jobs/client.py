@@ -70,7 +70,7 @@ class JobClient:
             self._permitted_namespaces.add(namespace)
         return True
 
-    def ensure(self, body: JsonObject, requester_uid: str) -> Job:
+    def ensure(self, body: JsonObject, requester_uid: str, *, dry_run: bool = False) -> Job:
         """Create the Job, or return the one that an earlier attempt created.
 
         Raises:
@@ -79,23 +79,20 @@ class JobClient:
         """
         name, namespace = body["metadata"]["name"], body["metadata"]["namespace"]
         try:
-            return self._client.create_json(Job, body, namespace)
+            return self._client.create_json(Job, body, namespace, dry_run=dry_run)
         except AlreadyExistsError:
-            return self._reuse_or_raise(self._client.get(Job, name, namespace), requester_uid)
+            existing = self._client.get(Job, name, namespace)
+        if is_requested_by(existing, requester_uid) and not existing.deleting:
+            return existing
+        if existing.finished and not existing.deleting:
+            self.delete(existing)
+        message = f"Job {namespace}/{name} already exists and belongs to another claim or slot"
+        raise JobNameConflictError(f"{message}. Waiting until it is deleted")
 
     def create_probe(self, body: JsonObject) -> None:
         """Create a probe Job. If it already exists, an earlier request succeeded but its response was lost."""
         with suppress(AlreadyExistsError):
             self._client.create_json(Job, body, body["metadata"]["namespace"])
-
-    def _reuse_or_raise(self, existing: Job, requester_uid: str) -> Job:
-        """Return the existing Job if this requester can use it. Otherwise raise, and first delete it if finished."""
-        if is_requested_by(existing, requester_uid) and not existing.deleting:
-            return existing
-        if existing.finished and not existing.deleting:
-            self.delete(existing)
-        message = f"Job {existing.namespace}/{existing.name} already exists and belongs to another claim or slot"
-        raise JobNameConflictError(f"{message}. Waiting until it is deleted")
 
     def dry_run_create(self, body: JsonObject, requester_uid: str) -> None:
         """Check with a server-side dry run that the API server would accept the Job.
@@ -104,11 +101,8 @@ class JobClient:
             JobNameConflictError: See `ensure`.
             ApiError: The real request would be denied too, or the server is unreachable.
         """
-        name, namespace = body["metadata"]["name"], body["metadata"]["namespace"]
         try:
-            self._client.create_json(Job, body, namespace, dry_run=True)
-        except AlreadyExistsError:
-            self._reuse_or_raise(self._client.get(Job, name, namespace), requester_uid)
+            self.ensure(body, requester_uid, dry_run=True)
         except BadRequestError as error:
             if not error.dry_run_unsupported:
                 raise

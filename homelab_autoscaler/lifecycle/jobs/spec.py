@@ -228,13 +228,9 @@ def _container(name: str, spec: ContainerSpec, job_env: Mapping[str, str]) -> Js
             "seccompProfile": {"type": "RuntimeDefault"},
         },
     }
-    if spec.command:
-        container["command"] = spec.command
-    if spec.args:
-        container["args"] = spec.args
-    if isinstance(spec, MinimalPodSpec) and spec.resources:
-        container["resources"] = spec.resources
-    return container
+    resources = spec.resources if isinstance(spec, MinimalPodSpec) else None
+    optional = {"command": spec.command, "args": spec.args, "resources": resources}
+    return container | {key: value for key, value in optional.items() if value}
 
 
 def _node_affinity(

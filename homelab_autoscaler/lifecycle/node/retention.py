@@ -88,7 +88,8 @@ class NodeRetention:
         finding, node = stored_finding(snapshot), snapshot.node
         if node is not None and not snapshot.is_foreign_node and not snapshot.shutdown_progress.in_progress:
             if snapshot.power is PowerState.ON:
-                current = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
+                is_final = finding is not None and snapshot.live_claim is None  # A shutdown keeps this answer.
+                current = self._inspect(snapshot.slot, node, 0 if is_final else _VOLUME_LIST_MAX_AGE)
                 finding = current if _replaces(current, finding, snapshot) else finding
             elif finding is None and _policy(snapshot) is NodeObjects.AUTO and _configured_reason(snapshot) is None:
                 finding = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)

@@ -116,7 +116,9 @@ def describe_power(snapshot: SlotSnapshot) -> str:  # noqa: PLR0911 - one return
         case KnownPower.ON:
             return f"node {name} is Ready"
         case KnownPower.NOT_READY:
-            cause = describe_not_ready(snapshot.node, detail=not _is_booting(snapshot))
+            cause = describe_not_ready(
+                snapshot.node, detail=not (snapshot.live_claim and snapshot.live_claim.is_starting_up)
+            )
             return f"the machine is on, but not ready: {cause}"
         case KnownPower.NO_HEARTBEAT:
             reason = f" ({sanitize_message(ready.reason, _MAX_REASON_LENGTH)})" if ready and ready.reason else ""
@@ -175,8 +177,3 @@ def _is_known_off(snapshot: SlotSnapshot) -> bool:
         return True
     may_be_on = snapshot.activity.recently_used or snapshot.command.error
     return snapshot.owning_claim is None and not may_be_on and last_claim_powered_off(snapshot.slot)
-
-
-def _is_booting(snapshot: SlotSnapshot) -> bool:
-    claim = snapshot.owning_claim
-    return claim is not None and claim.wants_machine and claim.phase is not ClaimPhase.READY

@@ -26,11 +26,6 @@ def was_superseded_during_boot(claim: NodeClaim) -> bool:
     return claim.status.reason is Reason.SUPERSEDED and bool(claim.status.job_name) and claim.status.ready_at is None
 
 
-def boot_deadline(claim: NodeClaim, snapshot: SlotSnapshot, settings: Settings) -> datetime:
-    """Return when the boot of a claim that `was_superseded_during_boot` counts as failed."""
-    return (claim.status.started_at or snapshot.now) + boot_window(claim, snapshot.slot, settings)
-
-
 def earlier_boot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
     """Return the deadline of the boot that the owning claim waits for, which may have passed. None if there is none."""
     claim, now, boot = snapshot.owning_claim, snapshot.now, snapshot.boot
@@ -47,12 +42,7 @@ def earlier_boot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetim
         return None
     if not boot.claim_uid or (boot.claim_uid == claim.uid and not boot.carried_over):
         return None  # The earlier Job never ran, or a shutdown has followed.
-    deadline = boot_deadline(earlier, snapshot, settings)
+    deadline = (earlier.status.started_at or now) + boot_window(earlier, snapshot.slot, settings)
     has_job = any(job.name == earlier.status.job_name and not job.failed for job in snapshot.jobs)
     should_repeat = has_harmless_startup(snapshot.slot) and (now >= deadline or not has_job)
     return None if should_repeat or (claim.metadata.creation_timestamp or now) >= deadline else deadline
-
-
-def awaits_earlier_boot(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether the owning claim waits for an earlier boot whose deadline has not passed."""
-    return snapshot.now < (earlier_boot_deadline(snapshot, settings) or snapshot.now)

@@ -65,9 +65,7 @@ def found_machine_running(snapshot: SlotSnapshot) -> bool:
 
 def unusable_node_wait(snapshot: SlotSnapshot) -> str | None:
     """Return why a claim that found its machine running has to wait for the Node, or None if it does not."""
-    if not found_machine_running(snapshot):
-        return None
-    return snapshot.observation.gate_blocker
+    return snapshot.observation.gate_blocker if found_machine_running(snapshot) else None
 
 
 def cordon_pause_end(snapshot: SlotSnapshot) -> datetime | None:
@@ -114,9 +112,8 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     if pause is None:
         return None
     if wait is not None and found_machine_running(snapshot) and pause.remaining_startup_time is not None:
-        pause = replace(
-            pause, remaining_startup_time=window
-        )  # If the machine does not come back, a whole startup follows.
+        # If the machine does not come back, a whole startup follows.
+        pause = replace(pause, remaining_startup_time=window)
     pause = replace(pause, node_wait=wait)
     return pause if pause != recorded else None
 
@@ -182,9 +179,7 @@ def _is_rebooting(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
 def _starting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
     """Return the owning claim if it is pending or booting, unless the Node is not this slot's machine."""
     claim = snapshot.owning_claim
-    if claim is None or not claim.is_starting_up:
-        return None
-    return None if snapshot.is_foreign_node else claim
+    return claim if claim and claim.is_starting_up and not snapshot.is_foreign_node else None
 
 
 def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.rules.earlier_boot import awaits_earlier_boot
+from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
@@ -27,10 +27,8 @@ log = structlog.get_logger(__name__)
 
 def cancel_obsolete_startup(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """Delete the startup Jobs of claims that were deleted or have ended. Return True if the slot must wait."""
-    claim = snapshot.owning_claim
-    # The claim whose startup is still needed, or "" if there is none. A released claim no longer counts.
-    current_claim_uid = claim.uid if claim is not None and claim.wants_machine else ""
-    is_awaited = awaits_earlier_boot(snapshot, deps.settings)
+    current_claim_uid = snapshot.live_claim.uid if snapshot.live_claim else ""
+    is_awaited = snapshot.now < (earlier_boot_deadline(snapshot, deps.settings) or snapshot.now)
     obsolete_jobs = [
         job
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.core import Job
-from homelab_api.meta import abbreviate
+from homelab_api.meta import abbreviate, join_first
 from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
@@ -44,11 +44,8 @@ def invalid_annotation_condition(snapshot: SlotSnapshot) -> Condition | None:
     if abandon_problem := _abandon_problem(snapshot):
         return new_condition(SlotCondition.ANNOTATION_UNREADABLE, True, "AbandonUidMismatch", abandon_problem)
     problems = [problem for noun, obj in _objects(snapshot) for problem in _problems(noun, obj)]
-    if not problems:
-        return None
-    more = f" ({len(problems) - _MAX_LISTED} more)" if len(problems) > _MAX_LISTED else ""
-    message = f"{'; '.join(problems[:_MAX_LISTED])}{more}. Correct or remove each invalid annotation"
-    return new_condition(SlotCondition.ANNOTATION_UNREADABLE, True, "InvalidValue", message)
+    message = f"{join_first(problems, _MAX_LISTED, '; ')}. Correct or remove each invalid annotation"
+    return new_condition(SlotCondition.ANNOTATION_UNREADABLE, True, "InvalidValue", message) if problems else None
 
 
 def _objects(snapshot: SlotSnapshot) -> list[tuple[str, KubeObject]]:

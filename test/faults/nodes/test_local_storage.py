@@ -130,7 +130,6 @@ def test_volume_that_appears_during_drain_keeps_node_until_it_is_deleted(cluster
     assert outcome(cluster) == (True, "PinnedVolume")
     claim = boot(cluster)
     cluster.client.delete(PersistentVolume, "data")
-    cluster.run(60)  # The list of volumes is reused for a minute.
     power_off(cluster, claim)
     assert outcome(cluster) == DELETED
 
