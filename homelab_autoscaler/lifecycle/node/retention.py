@@ -74,7 +74,9 @@ class NodeRetention:
         """Return whether the Node may be deleted, given that its machine is off. Call this before every deletion."""
         if snapshot.is_foreign_node or _configured_reason(snapshot) is not None:
             return False
-        if snapshot.boot.is_owners or snapshot.command.outcome is Outcome.ALREADY_OFF:
+        command, down_at = snapshot.command, snapshot.observation.since
+        is_late = command.at and down_at and (down_at - command.at).total_seconds() > snapshot.power_off_wait
+        if snapshot.boot.is_owners or command.outcome is Outcome.ALREADY_OFF or is_late:
             return False  # A user may have suspended the machine. A running kubelet never registers again.
         if _policy(snapshot) is NodeObjects.DELETE:
             return True

@@ -124,7 +124,7 @@ def _new_boot(objects: SlotObjects, old: Boot, command: PowerOffCommand) -> Reco
     )
     came_up_at = came_up_at if (earliest or now) <= came_up_at <= now else now
     is_started = old.startup_until is not None and came_up_at <= old.startup_until
-    if claim and claim.status.ready_at and not (is_started and old.has_owner):  # A reboot changes nothing.
+    if claim and claim.status.ready_at and not is_started:  # A reboot changes nothing.
         return Records(replace(old.without_startup(), id=boot_id, since=old.since or now), PowerOffCommand())
     is_manual = not is_started and not (claim and (claim.metadata.creation_timestamp or now) <= came_up_at)
     sent_at = now if objects.has_begun_shutdown_job else command.at

@@ -21,6 +21,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, WakeOnDemand
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.take_back import TakeBack
+from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
 from homelab_autoscaler.lifecycle.observation.boot import Records, current_records
 from homelab_autoscaler.lifecycle.observation.slot_objects import SlotObjects
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
@@ -195,7 +196,8 @@ class SlotSnapshot(SlotObjects):
         first, which is harmless for a machine that is already off. A machine that was in use gets none.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        skips_attempt = not claim.deleting or (self.is_unreachable_after_use and not self.shutdown_progress.in_progress)
+        is_busy = self.shutdown_progress.in_progress or self.now < (self.boot.startup_until or self.now)
+        skips_attempt = not claim.deleting or (self.is_unreachable_after_use and not is_busy)
         stopped_counts_as_off = heartbeat_stopped and (skips_attempt or self._shutdown_was_attempted(claim))
         return needs_shutdown(claim, self.boot, appears_off=stopped_counts_as_off)
 
@@ -235,6 +237,11 @@ class SlotSnapshot(SlotObjects):
         This is independent of "confirmed off" (`Input.off_confirmed`), which is based on the kubelet's heartbeat.
         """
         return self.command.succeeded and not self.boot.claim_uid
+
+    def has_booted_during(self, job: Job) -> bool:
+        """Return whether this is a shutdown Job, and the machine has booted since it began."""
+        booted_at = self.boot.since if job_type(job) == names.JOB_TYPE_SHUTDOWN else None
+        return booted_at is not None and booted_at > job_timeout_start(job, self.now)
 
     def settle_until(self) -> datetime | None:
         """Return the end of the settle time after a shutdown Job, or None if there is nothing to wait for.

@@ -1,7 +1,7 @@
 """Keeps checking an unsuspended Job, because scheduling its pod and pulling its image can take minutes.
 
 Until the power command has begun, the Job is stopped if a guard blocks its operation or if the Node is no longer
-drained. A command that has begun is left to finish.
+drained. A command that has begun is left to finish, unless the machine has booted since.
 
 The container can start while the Job is being stopped. So the operation is rolled back only if it is certain that the
 container never ran. Otherwise the Job counts as lost. See docs/design/crash-safety.md.
@@ -73,7 +73,7 @@ def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
     is_blocked = bool(reason)
     if not is_blocked and is_shutdown and deps.drainer.step(uncached, store, already_reported=True) is not None:
         reason = f"node {uncached.node_name} is no longer drained"
-    if not reason or deps.pods.has_command_begun(job):
+    if not reason or (deps.pods.has_command_begun(job) and not uncached.has_booted_during(job)):
         if is_blocked and is_shutdown:
             deps.drainer.keep_pods_away(uncached)
         return
@@ -126,7 +126,9 @@ def _find_unsuspended_job(snapshot: SlotSnapshot) -> Job | None:
 
 def _needs_action(deps: Dependencies, cached: SlotSnapshot, job: Job) -> bool:
     """Return whether the caches suggest that the Job must be stopped or the drain must be restored."""
-    if _guard_message(deps.operator, deps.settings, cached, job) and not job.status.ready:
+    if _guard_message(deps.operator, deps.settings, cached, job) and (
+        not job.status.ready or cached.has_booted_during(job)
+    ):
         return True
     return job_type(job) == names.JOB_TYPE_SHUTDOWN and deps.drainer.is_disturbed(cached)
 

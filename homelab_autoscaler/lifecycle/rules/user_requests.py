@@ -74,7 +74,8 @@ def updated_record(inputs: RequestInput) -> StoredRequests:
 
 
 def _has_forced_boot_ended(snapshot: SlotSnapshot, forced_at: datetime) -> bool:
-    is_new_boot = snapshot.boot.manual and (snapshot.boot.since or forced_at) > forced_at
+    boot = snapshot.boot  # A boot that the operator's earlier startup has caused is still forced.
+    is_new_boot = bool(boot.manual or boot.immediate_restarts) and (boot.since or forced_at) > forced_at
     return is_new_boot or not (snapshot.may_be_running or snapshot.take_back.claim)
 
 
@@ -118,5 +119,6 @@ def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     """Keep a machine on for a while after a boot without a claim."""
     snapshot = inputs.snapshot
     is_claimable = snapshot.is_running and not snapshot.freeze  # A frozen pool keeps it on without changing its Node.
-    if (is_claimable or snapshot.live_claim) and (until := snapshot.kept_on_until):
+    is_claimed = snapshot.live_claim and snapshot.live_claim.status.power_requested_at is None
+    if (is_claimable or is_claimed) and (until := snapshot.kept_on_until):
         yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)

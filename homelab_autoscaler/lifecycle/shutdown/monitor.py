@@ -108,7 +108,9 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     if snapshot.is_running and min(boot.since or ended_at, snapshot.observation.since or ended_at) > ended_at:
         command = snapshot.command  # The Job was for an earlier boot.
     elif job.succeeded:
-        boot, command = replace(boot, manual=False, has_owner=False), _with_evidence(ctx, snapshot, command, result)
+        # The command may or may not have reached a boot that began while the Job ran.
+        boot = boot if snapshot.has_booted_during(job) else replace(boot, manual=False, has_owner=False)
+        command = _with_evidence(ctx, snapshot, command, result)
     progress = replace(snapshot.shutdown_progress, job_name=job.name).ended(ended_at, outcome, end.failure)
     annotations = Records(boot, command).changes(slot) | progress.to_annotation() | _activity_changes(ctx, slot, job)
     ctx.deps.locks.release_and_annotate(slot, annotations)

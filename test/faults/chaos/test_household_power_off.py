@@ -159,6 +159,13 @@ def test_guest_that_loses_power_during_its_wake_job_is_started_again(create_hous
         pytest.param("gaming-pc", 262, id="a PC that reboots after its owner has returned it"),
         pytest.param("nas", 6025, id="a power cut while a NAS without dependents runs a guest"),
         pytest.param("hypervisor", 6028, id="a power cut while a person is logged in to a host"),
+        pytest.param("backup", 418408, id="a forced shutdown just after a wake"),
+        pytest.param("ollama", 418429, id="a suspend minutes after an ignored shutdown"),
+        pytest.param("backup", 418480, id="a wake ends the time after a manual boot"),
+        pytest.param("backup", 418544, id="a startup after a manual boot that has lost power"),
+        pytest.param("backup", 418560, id="a boot while the shutdown Job tries to connect"),
+        pytest.param("backup", 418624, id="a forced machine that restarts before its Job ends"),
+        pytest.param("gaming-pc", 418666, id="an owner's boot before the shutdown Job ends"),
     ],
 )
 def test_household_with_hard_shutdowns_keeps_every_rule(example, seed):

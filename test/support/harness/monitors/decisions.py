@@ -17,6 +17,7 @@ from harness.monitors.base import (
     job_type,
     owner_uid,
     phase,
+    reclaims,
     unsuspended_job,
 )
 from harness.monitors.ground_truth import (
@@ -111,7 +112,7 @@ class UnsuspendMonitor(GroundTruthMonitor):
 class KeptOnAfterManualBoot(UnsuspendMonitor):
     """A machine that a person boots without a claim gets no shutdown during `manualPowerOn.keepFor`.
 
-    *Off*, a power test, a forced shutdown, an adoption and a user's deletion of its claim each end that time.
+    *Off*, a power test, a forced shutdown, an adoption, a reclaim and a user's deletion of its claim end that time.
     """
 
     guarantee = "S12"
@@ -132,13 +133,9 @@ class KeptOnAfterManualBoot(UnsuspendMonitor):
             for slot in list(self._slots_with_manual_start):
                 if node_of(slot, state) == entry.after and self.facts[slot].was_used and not state.claims(slot):
                     self._booted_at[slot] = entry.at
-        for slot in list(self._booted_at):
-            record, is_deleted = (
-                read_record(state.objects.get(("slot", slot))),
-                any(map(is_deleted_by_user, state.claims(slot))),
-            )
-            if is_required_off(slot, entry.at, state) or has_kill_switch(slot, state) or record.adopted or is_deleted:
-                del self._booted_at[slot]
+        self._booted_at = {
+            slot: at for slot, at in self._booted_at.items() if not _has_keep_for_ended(slot, entry.at, state)
+        }
 
     def _may_be_operators(self, start: PowerCommand, state: ReplayState) -> bool:
         window = timedelta(seconds=state.history.settings.boot_window(None, None))
@@ -156,6 +153,13 @@ class KeptOnAfterManualBoot(UnsuspendMonitor):
         is_ordinary = job_type(job) == names.JOB_TYPE_SHUTDOWN and not is_forced_off(slot, at, state)
         if is_early and is_ordinary and not self.has_owner(slot, state):
             yield f"{slot} is shut down although a person powered it on less than {keep_for} ago"
+
+
+def _has_keep_for_ended(slot: str, at: datetime, state: ReplayState) -> bool:
+    record = read_record(state.objects.get(("slot", slot)))
+    is_taken_over = record.adopted or record.untested or reclaims(slot, state)
+    is_deleted = any(map(is_deleted_by_user, state.claims(slot)))
+    return bool(is_taken_over or is_deleted or is_required_off(slot, at, state) or has_kill_switch(slot, state))
 
 
 def _changes_user_request(change: ObjectChange, state: ReplayState) -> bool:

@@ -105,8 +105,9 @@ class GroundTruthMonitor(Monitor):
         elif entry.kind == "node":
             self._on_node(entry, state)
         elif entry.kind == "slot":
-            # *Off* ends a boot without a claim, and an owner who is added later does not get that boot back.
-            is_ended = is_required_off(entry.name, entry.at, state) and not self.has_owner(entry.name, state)
+            # *Off* ends a boot without a claim, except an owner's boot that has no claim.
+            is_owners = self.has_owner(entry.name, state) and not any(map(requests_machine, state.claims(entry.name)))
+            is_ended = is_required_off(entry.name, entry.at, state) and not is_owners
             self.facts[entry.name].powered_on_by_operator |= is_ended and state.is_on(entry.name)
         elif entry.kind == "claim":
             self._on_claim(entry, state)
@@ -133,10 +134,11 @@ class GroundTruthMonitor(Monitor):
             facts.button_pressed, facts.woken = True, False
             # In the grace period of a return, this looks like a reboot.
             grace = timedelta(seconds=state.history.settings.return_grace)
-            if facts.returned_at is not None and (facts.shutdown_sent or entry.at > facts.returned_at + grace):
-                facts.returned_at = None
             # To the operator, powering a claimed machine off and on looks like a reboot.
-            if facts.shutdown_sent or not any(is_committed(claim) for claim in state.claims(entry.machine)):
+            is_claimed = any(is_committed(claim) for claim in state.claims(entry.machine))
+            if facts.returned_at and (facts.shutdown_sent or (entry.at > facts.returned_at + grace and not is_claimed)):
+                facts.returned_at = None
+            if facts.shutdown_sent or not is_claimed:
                 facts.powered_on_by_operator = facts.power_off_ordered = facts.failed_startup = False
 
     def _on_node(self, entry: ObjectChange, state: ReplayState) -> None:

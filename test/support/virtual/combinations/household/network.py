@@ -207,7 +207,8 @@ class Network(threading.local):
         else:
             computer.has_power_off = True
             self._household.judges[computer.name].on_power_off()
-            behaviour = {"firmware_delay": _LATE_SECONDS} if computer.fault is Fault.LATE else {}
+            # The operator expects a command to take effect within ten minutes, so a late shutdown is not also slow.
+            behaviour = {"firmware_delay": _LATE_SECONDS, "stop_seconds": 5} if computer.fault is Fault.LATE else {}
         self._clock.request("call", partial(computer.command, "off", self._job, **behaviour))
 
 
