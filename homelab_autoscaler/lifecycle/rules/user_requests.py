@@ -119,6 +119,6 @@ def manual_power_on_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
     """Keep a machine on for a while after a boot without a claim."""
     snapshot = inputs.snapshot
     is_claimable = snapshot.is_running and not snapshot.freeze  # A frozen pool keeps it on without changing its Node.
-    is_claimed = snapshot.live_claim and snapshot.live_claim.status.power_requested_at is None
+    is_claimed = snapshot.live_claim and snapshot.live_claim.status.ready_at
     if (is_claimable or is_claimed) and (until := snapshot.kept_on_until):
         yield MachineRequest(MANUAL_POWER_ON, until=until, wakes=False)

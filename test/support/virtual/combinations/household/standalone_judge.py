@@ -64,9 +64,10 @@ class StandaloneJudge(Judge):
         return super()._derived_requests() | wanted
 
     def must_wake(self) -> bool:
-        """A dependent that is excused after failed boots does not need its host."""
+        """A dependent does not need its host after too many failed boots, or before its own shutdown Job has ended."""
         dependents = self._dependent_judges().items()
         excused = {name for name, judge in dependents if judge.boots.is_exhausted(self._cluster.seconds)}
+        excused |= {computer.name for computer in self._household.machines if "off" in computer.drivers}
         return super().must_wake() and bool(self.requests() - excused)
 
     def has_reason_to_wake(self) -> bool:
