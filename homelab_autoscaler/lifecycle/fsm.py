@@ -89,7 +89,6 @@ TRANSITIONS: Final = (
             startup.check_job_is_allowed,
             startup.add_claim_finalizer,
             startup.lock_slot_and_record_pending_shutdown,
-            startup.delete_stale_node,
             startup.create_suspended_job,
             startup.mark_claim_booting,
             startup.unsuspend_job,

@@ -104,7 +104,7 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
 def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Delete the node of an unclaimed machine that a shutdown Job has powered off, and reset the shutdown attempts.
 
-    If the machine only lost its heartbeat, the node is kept until the next startup. A kubelet that was only
+    If the machine only lost its heartbeat, the node is kept and the next boot reuses it. A kubelet that was only
     disconnected or hung would not register a deleted node again, so the machine would keep running unnoticed.
     """
     inputs = snapshot.decision_input()

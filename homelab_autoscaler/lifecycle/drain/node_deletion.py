@@ -17,7 +17,6 @@ from homelab_autoscaler.runtime import ApiError
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.drain.volumes import VolumeReader
     from homelab_autoscaler.lifecycle.node.retention import NodeRetention
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
@@ -46,13 +45,6 @@ class NodeDeleter:
         self._recorder = recorder
         self._settings = settings
 
-    def may_delete_before_boot(self, snapshot: SlotSnapshot, node: CoreNode) -> bool:
-        """Return whether the Node of an earlier boot may be deleted now.
-
-        A boot does not wait for volumes to detach. If any may still be attached, the kubelet reuses the Node.
-        """
-        return self.retention.may_delete(snapshot, node) and self._volumes.attached(node) == []
-
     def delete_or_wait(self, snapshot: SlotSnapshot, off_since: datetime | None) -> datetime | None:
         """Delete the slot's Node, unless `NodeRetention` keeps it.
 
@@ -79,11 +71,6 @@ class NodeDeleter:
             self._recorder.event(snapshot.slot, "Warning", events.VOLUMES_ATTACHED, message)
             if snapshot.now < deadline:
                 return min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval))
-        self.try_delete(snapshot, node)
-        return None
-
-    def try_delete(self, snapshot: SlotSnapshot, node: CoreNode) -> bool:
-        """Remember and delete the Node. Return False if that is denied, in which case the kubelet reuses the Node."""
         try:
             remember_node(self._client, self._recorder, snapshot)
             self._nodes.delete(node)
@@ -92,5 +79,4 @@ class NodeDeleter:
                 raise
             message = f"cannot delete node {node.name}: {error.message}. Run `kubectl delete node {node.name}`"
             self._recorder.event(snapshot.slot, "Warning", events.NODE_DELETION_DENIED, message)
-            return False
-        return True
+        return None

@@ -12,10 +12,9 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.claim.sources import FROM_USERS, source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
-from homelab_autoscaler.lifecycle.jobs.command import build_power_command, uses_wake_on_lan
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.observation.boot import Records, with_startup
 from homelab_autoscaler.lifecycle.operation.transition import RequeueError, TransitionContext
@@ -23,7 +22,6 @@ from homelab_autoscaler.lifecycle.operation.unsuspend import try_unsuspend, wait
 from homelab_autoscaler.lifecycle.rules import conditions
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import must_keep_relay_on
 from homelab_autoscaler.phase import Operation, describe_deletion
-from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import reread
 from homelab_autoscaler.runtime.client.objects import add_finalizer
@@ -32,10 +30,7 @@ from homelab_autoscaler.slot.finalizer import with_finalizer
 from homelab_autoscaler.slot.lock import LockKind
 
 if TYPE_CHECKING:
-    from homelab_api.core import CoreNode
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 
 def reload_claim(ctx: TransitionContext) -> None:
@@ -79,14 +74,6 @@ def add_claim_finalizer(ctx: TransitionContext) -> None:
     """Add the claim's finalizer, so that deleting the claim from now on shuts the machine down first."""
     if not ctx.require_claim().committed:
         ctx.claim = add_finalizer(ctx.deps.client, ctx.require_claim(), names.FINALIZER_MACHINE)
-
-
-def delete_stale_node(ctx: TransitionContext) -> None:
-    """Delete the previous boot's Node, unless it has to be kept."""
-    deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
-    if node is not None and _is_stale_node(deps, snapshot, node) and deps.node_deleter.try_delete(snapshot, node):
-        message = f"the operator deleted node {node.name}, which was left over from an earlier boot"
-        deps.recorder.event(snapshot.slot, "Normal", events.STALE_NODE_DELETED, message)
 
 
 def create_suspended_job(ctx: TransitionContext) -> None:
@@ -150,32 +137,3 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
 def power_requested_message(job_name: str, slot_name: str) -> str:
     """Return the message of the claim's `MachineCommitted` condition."""
     return f"started Job {job_name} to power on machine {slot_name}"
-
-
-def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
-    """Return whether the Node is left over from an earlier boot and the operator may delete it.
-
-    The heartbeat must have stopped, because a running kubelet does not register again. A finalizer would delay
-    the boot.
-    """
-    if snapshot.power is PowerState.ON or node.metadata.finalizers or _may_keep_running(snapshot):
-        return False
-    standalone = (slot for slot in deps.cached.slots.list() if slot.spec.probe)
-    if any(node.name in deps.operator.mounts.nodes(slot) for slot in standalone):
-        return False  # The machine may only be hung. Its pods would be deleted too, and they show what it mounts.
-    if not deps.node_deleter.may_delete_before_boot(snapshot, node):
-        return False
-    return deps.heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
-
-
-def _may_keep_running(snapshot: SlotSnapshot) -> bool:
-    """Return whether the old kubelet may return without a reboot, for example after a suspend or a network outage.
-
-    A running kubelet never registers a deleted Node again.
-    """
-    slot, claim = snapshot.slot, snapshot.owning_claim
-    if snapshot.boot.manual or snapshot.shutdown_succeeded_since_boot:
-        return snapshot.boot.manual
-    is_retry = claim is not None and not claim.is_applied and (claim.replaced_uid or source_of(claim) in FROM_USERS)
-    # A wake packet resumes a suspended kubelet. With an owner or a check, a failed startup may not lead to a reboot.
-    return bool(is_retry) or uses_wake_on_lan(slot) or snapshot.has_owner or slot.spec.activity_check is not None

@@ -22,6 +22,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import SHUTTING_DOWN, uses_wake_on_lan
 from homelab_autoscaler.lifecycle.observation.boot import Records
+from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
@@ -143,7 +144,8 @@ def _has_found_unseen_boot(deps: Dependencies, snapshot: SlotSnapshot, job: Job)
     # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
     was_on = result is not None and result.changed_nothing and not job.status.failed
     is_last_boot_over = boot.since is None or boot.manual or snapshot.command.succeeded
-    return was_on and is_last_boot_over and not (snapshot.is_running or boot.is_unseen or boot.has_owner)
+    may_look_running = snapshot.is_running or is_outdated(snapshot.slot, snapshot.node)
+    return was_on and is_last_boot_over and not (may_look_running or boot.is_unseen or boot.has_owner)
 
 
 def _gate_start(snapshot: SlotSnapshot, claim: NodeClaim, job: Job | None) -> GateStart:

@@ -135,6 +135,7 @@ def test_workstation_stays_on_while_its_kubelet_is_missing(pool, installation, c
     cluster.until("the claim is gone", lambda: not pool.claims(machine))
     assert (machine.is_on(), pool.commands(machine)) == (True, ["on"])
     machine.run("systemctl start kubelet")  # This is still the operator's boot.
+    cluster.until("the machine is off", lambda: not machine.is_on())
     pool.until_off(machine)
     assert not condition_is(pool.slot(machine), "NeedsHuman")
     assert pool.commands(machine) == ["on", "off"]

@@ -75,20 +75,6 @@ def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster):
 
 
 @pytest.mark.slow
-def test_startup_continues_when_stale_node_cannot_be_deleted(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.run(120)
-    deny_node_writes(cluster, "delete")
-    cluster.delete_claim(claim)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=1200)
-    again = cluster.create_claim()
-    cluster.until("ready", lambda: cluster.phase(again) == "ready", within=600)
-    assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "NodeDeletionDenied")
-
-
-@pytest.mark.slow
 def test_cancelled_shutdown_reports_denied_uncordon(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

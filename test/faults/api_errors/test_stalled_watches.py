@@ -3,9 +3,6 @@
 import pytest
 from harness.faults import matchers
 
-from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.boot_record import Boot
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
@@ -23,29 +20,6 @@ def test_unclaimed_machine_stays_on_for_claim_missing_from_cache(make_machine_ha
         job_create.release()
         harness.pool.until("Job deleted", lambda: harness.pool.jobs() == [])
     harness.until_phase(claim, "ready")
-    assert harness.commands == []
-
-
-@pytest.mark.slow
-def test_startup_does_not_delete_stale_node_that_became_ready(make_machine_harness, settings_with):
-    harness = make_machine_harness(settings=settings_with(lock_timeout=2))
-    unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
-    old = {"metadata": {"name": harness.node}, "status": {"conditions": [unknown]}}
-    uid = harness.pool.client.create_json(CoreNode, old, None).uid
-    (group,) = harness.pool.client.list(Group, harness.pool.namespace).items
-    harness.pool.client.patch(Group, group.name, group.namespace, MergePatch({"spec": {"nodeObjects": "Delete"}}))
-    proxy = harness.proxy()
-    deleting = proxy.hold(matchers.deletes("nodes"))
-    claim = harness.pool.create_claim(harness.machine)
-    harness.manager(proxy)
-    deleting.wait()
-    with proxy.frozen("nodes"):
-        harness.press_button()
-        harness.pool.until("on", harness.is_ready)
-        deleting.release()
-        harness.pool.until("the delete was answered", lambda: _node_delete_finished(proxy))
-    harness.until_phase(claim, "ready")
-    assert harness.pool.node(harness.node).uid == uid
     assert harness.commands == []
 
 

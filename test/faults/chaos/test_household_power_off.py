@@ -166,6 +166,8 @@ def test_guest_that_loses_power_during_its_wake_job_is_started_again(create_hous
         pytest.param("backup", 418560, id="a boot while the shutdown Job tries to connect"),
         pytest.param("backup", 418624, id="a forced machine that restarts before its Job ends"),
         pytest.param("gaming-pc", 418666, id="an owner's boot before the shutdown Job ends"),
+        pytest.param("power-cut", 79447, id="a startup finds the machine on while its Node is outdated"),
+        pytest.param("hypervisor", 79571, id="a person resumes a machine during its startup"),
     ],
 )
 def test_household_with_hard_shutdowns_keeps_every_rule(example, seed):

@@ -3,7 +3,7 @@
 import pytest
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 
-from homelab_api.core import CoreNode, CSINode, PersistentVolume, VolumeAttachment
+from homelab_api.core import CoreNode, CSINode, PersistentVolume
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
 
@@ -32,11 +32,6 @@ def remove_driver(cluster):
 
 def deny_reads(cluster, path):
     cluster.intercept_requests(RequestDenier([(RequestPattern("GET", path), RBAC_DENIAL)]).respond)
-
-
-def attach_volume(cluster):
-    spec = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "shared"}}
-    cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-shared"}, "spec": spec}, None)
 
 
 def boot(cluster):
@@ -190,31 +185,3 @@ def test_node_with_driver_survives_restore_of_slot_without_status(cluster):
     add_driver(cluster)
     power_off(cluster, claim, restore_without_status)
     assert outcome(cluster) == (True, "StorageDriver")
-
-
-@pytest.mark.matrix
-@pytest.mark.parametrize(
-    ("setting", "prepare", "is_reused"),
-    [
-        ("Auto", add_finalizer, True),
-        ("Auto", add_volume, True),
-        ("Auto", add_driver, True),
-        ("Auto", attach_volume, True),
-        ("Auto", lambda cluster: deny_reads(cluster, ".*/volumeattachments"), True),
-        ("Delete", attach_volume, True),
-        ("Delete", add_volume, False),
-    ],
-)
-def test_boot_reuses_stale_node_with_storage(cluster, setting, prepare, is_reused):
-    cluster.apply_group(nodeObjects=setting)
-    cluster.kill_operator()
-    cluster.add_machine(on=True, boot_seconds=2)
-    cluster.until("registered", cluster.node)
-    stale = cluster.node()
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.run(60)
-    prepare(cluster)
-    claim = cluster.create_claim()
-    cluster.start()
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert (cluster.node().uid == stale.uid) is is_reused

@@ -6,7 +6,6 @@ import pytest
 from virtual.cluster import NAMESPACE
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.queries import is_off_and_idle, operator_writes_to
-from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -61,18 +60,6 @@ def power_off(cluster):
 def power_cycle(cluster):
     power_off(cluster)
     cluster.claim_and_wait_until_ready()
-
-
-def test_stale_node_is_remembered_before_a_boot_deletes_it(cluster):
-    adopt(cluster)
-    old_uid = cluster.node().uid
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.until("the claim has failed", lambda: not any(claim.holds_machine for claim in cluster.claims()), step=30)
-    with memory_controller_stalled(cluster):
-        edit_node(cluster, labels={"gpu": "two"})
-        cluster.claim_and_wait_until_ready()
-    assert cluster.node().uid != old_uid
-    assert cluster.node().metadata.labels["gpu"] == "two"
 
 
 @pytest.mark.exhaustive

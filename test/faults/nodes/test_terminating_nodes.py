@@ -44,7 +44,6 @@ def test_startup_waits_until_terminating_node_is_gone(cluster):
     assert cluster.commands() == ["on", "off"]
     assert (usable_condition(cluster).status, usable_condition(cluster).reason) == ("False", "NodeBeingDeleted")
     assert FOREIGN_FINALIZER in usable_condition(cluster).message
-    assert "StaleNodeDeleted" not in cluster.reasons("m")
     messages = [entry.message for entry in cluster.reported if entry.reason == "ScaleUpDeferred"]
     assert messages
     assert all(FOREIGN_FINALIZER in message for message in messages)
@@ -67,19 +66,6 @@ def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer
     cluster.delete_claim(claim)
     cluster.run(120)
     assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.slow
-def test_stale_node_with_a_finalizer_is_reused(cluster):
-    cluster.add_machine()
-    first = cluster.claim_and_wait_until_ready()
-    set_node_finalizers(cluster, FOREIGN_FINALIZER)
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
-    cluster.until("ended", lambda: cluster.phase(first) == "failed", within=3600)
-    cluster.run(300)
-    second = cluster.create_claim()
-    cluster.until("ready", lambda: cluster.phase(second) == "ready", within=300)
-    assert not cluster.node().deleting
 
 
 @pytest.mark.parametrize("node_outcome", ["is replaced", "stays"])

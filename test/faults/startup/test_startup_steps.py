@@ -311,20 +311,14 @@ def leave_stale_node(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("delete", "allowed", "reported"),
-    [(True, True, {"StaleNodeDeleted"}), (False, True, set()), (True, False, {"NodeDeletionDenied"})],
-)
-def test_startup_deletes_stale_node_if_pool_and_rbac_allow_it(cluster, delete, allowed, reported):
-    cluster.apply_group(nodeObjects="Delete" if delete else "Auto")  # The drivers of that Node are unknown.
+def test_startup_reuses_the_node_of_a_machine_that_went_down_without_a_shutdown(cluster):
+    """The machine may only be suspended, and its kubelet would not register a deleted Node again."""
+    cluster.apply_group(nodeObjects="Delete")
     old = leave_stale_node(cluster)
-    if not allowed:
-        deny_requests(cluster, "DELETE", "/api/v1/nodes/node-m")
     claim = cluster.create_claim()
     cluster.start()
     wait_for_phase(cluster, claim, "ready")
-    assert (cluster.node().uid != old.uid) is (delete and allowed)
-    assert {"StaleNodeDeleted", "NodeDeletionDenied", "NodeBeingDeleted"} & set(cluster.reasons()) == reported
+    assert cluster.node().uid == old.uid
 
 
 @pytest.mark.exhaustive
