@@ -130,7 +130,7 @@ def _new_boot(objects: SlotObjects, old: Boot, command: PowerOffCommand) -> Reco
     sent_at = now if objects.has_begun_shutdown_job else command.at
     restart_time = timedelta(seconds=objects.power_off_wait + objects.slot.spec.startup_timeout)
     is_restart = is_manual and sent_at is not None and came_up_at <= sent_at + restart_time
-    restarts = old.immediate_restarts + 1 if is_restart else 0
+    restarts = old.immediate_restarts + 1 if is_restart and command.outcome is not Outcome.ALREADY_OFF else 0
     boot = replace(old.without_startup(), id=boot_id, since=now, manual=is_manual, has_owner=False)
     # A device's delayed stop can hit the new boot, unless the device has finished or a later startup has cancelled it.
     is_cancelled = command.last_heartbeat or (old.startup_at and command.at and old.startup_at >= command.at)
