@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 _RETRY_DELAY: Final = timedelta(minutes=1)
 """A host is unavailable for this long after a failed boot, so that pending pods try another machine first."""
 _SILENT_DEPENDENT_WAIT: Final = timedelta(minutes=7)
+"""The default time for a boot. It also covers a slow shutdown."""
 _CONFIG_ERRORS: Final = {SlotCondition.INVALID_SLOT, SlotCondition.UNKNOWN_GROUP}
 
 
