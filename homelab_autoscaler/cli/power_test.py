@@ -33,8 +33,8 @@ from homelab_autoscaler.doctor.power_cycle import (
     startup_steps,
 )
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
-from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
 from homelab_autoscaler.lifecycle.probes import NO_LOAD_PROBE_PREFIX, NO_LOGINS_PROBE_PREFIX
+from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
 from homelab_autoscaler.power.result import USE_ANSWERS, Activity
 from homelab_autoscaler.runtime import MergePatch, get_or_none
 from homelab_autoscaler.slot.freeze import find_active_freeze

@@ -16,9 +16,8 @@ from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
 from homelab_autoscaler.lifecycle.rules import activity
-from homelab_autoscaler.lifecycle.rules.conditions import STILL_REQUESTED
+from homelab_autoscaler.lifecycle.rules.conditions import STILL_REQUESTED, unanswered_wake
 from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache

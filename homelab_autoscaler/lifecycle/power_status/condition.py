@@ -10,12 +10,13 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import find_condition, new_condition, sanitize_message
+from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.jobs.client import power_request_of, runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids
 from homelab_autoscaler.lifecycle.observation.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.power_status.meters import record_meter_verdict
+from homelab_autoscaler.lifecycle.rules.conditions import NO_ANSWER
 from homelab_autoscaler.power.request import PowerAction
 
 if TYPE_CHECKING:
@@ -24,22 +25,12 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, JobPodInspector
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, Lister
 
 
 NO_RESULT_MESSAGE: Final = "the Job was terminated before the driver reported a result"
-_NO_ANSWER: Final = "NoAnswer"
-
-
-def unanswered_wake(slot: Node, claim: NodeClaim | None) -> str:
-    """Return the report of the claim's Wake-on-LAN Job if the machine did not answer, or else ""."""
-    power = find_condition(slot.status.conditions, SlotCondition.POWER)
-    if claim is None or power is None or power.reason != _NO_ANSWER:
-        return ""
-    return sanitize_message(power.message.partition(f"Job {claim.status.job_name}: ")[2])
 
 
 class PowerConditionTracker:
@@ -82,7 +73,7 @@ class PowerConditionTracker:
         message = result.message or NO_RESULT_MESSAGE
         status: bool | None = None  # The condition's status: True if on, False if off and None for Unknown.
         if result.result.no_answer:
-            reason, message = _NO_ANSWER, result.result.message
+            reason, message = NO_ANSWER, result.result.message
         elif result.reported_power is None:
             reason = "NotQueried" if result.sent_nothing else "NotConfirmed"
         else:

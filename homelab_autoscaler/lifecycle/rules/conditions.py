@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import ClaimCondition, Reason, SlotCondition
+from homelab_api.conditions import find_condition, new_condition, sanitize_message
+from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 CIRCUIT_BUSY: Final = "CircuitBusy"
+NO_ANSWER: Final = "NoAnswer"
 STILL_REQUESTED: Final = "StillRequested"
 _CLAIM_CONDITION_TYPES: Final = {
     SlotCondition.JOB_FAILED.value: ClaimCondition.JOB_FAILED.value,
@@ -93,6 +94,14 @@ def earlier_startup_running() -> Condition:
 def job_cannot_start(job_name: str, message: str) -> Condition:
     """Return the condition for an unsuspended Job whose pod exists but does not start."""
     return waiting(events.JOB_CANNOT_START, f"Job {job_name} cannot start: {message}")
+
+
+def unanswered_wake(slot: Node, claim: NodeClaim | None) -> str:
+    """Return the report of the claim's Wake-on-LAN Job if the machine did not answer, or else ""."""
+    power = find_condition(slot.status.conditions, SlotCondition.POWER)
+    if claim is None or power is None or power.reason != NO_ANSWER:
+        return ""
+    return sanitize_message(power.message.partition(f"Job {claim.status.job_name}: ")[2])
 
 
 def for_claim(slot_conditions: Iterable[Condition]) -> list[Condition]:

@@ -6,6 +6,7 @@ suspended Job and then checks the API server, so they cannot both proceed. See d
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -130,8 +131,9 @@ def dependency_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
 
 def _requests_host(dependent: SlotSnapshot, inputs: RequestInput) -> bool:
     """Return whether the dependent is requested, and is running or could start once this host is usable."""
-    claim = dependent.owning_claim
-    if claim is None or not claim.wants_machine or dependent.keep_off or dependent.is_reclaimed:
+    if (claim := dependent.live_claim) is None:  # Its next claim can wait for an earlier power-off command.
+        return dependent.is_running and replace(inputs, snapshot=dependent).wakes
+    if dependent.keep_off or dependent.is_reclaimed:
         return False
     if dependent.is_running:
         return not dependent.is_shed

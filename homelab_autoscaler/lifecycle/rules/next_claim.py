@@ -10,7 +10,7 @@ from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until,
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps, uses_wake_on_lan
-from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
+from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
 from homelab_autoscaler.lifecycle.rules.earlier_boot import was_superseded_during_boot
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, find_active_test

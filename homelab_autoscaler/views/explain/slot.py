@@ -34,8 +34,8 @@ from homelab_autoscaler.lifecycle.drain.policy import (
 )
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.power_status.condition import unanswered_wake
 from homelab_autoscaler.lifecycle.rules import activity
+from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
 from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.lifecycle.status.display_status import display_status
