@@ -64,6 +64,7 @@ class MachineFacts:
         had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
         returned_at: When the owner returned the machine to its pool, if that applies to this run.
         power_off_ordered: A user deleted the last claim, or ended it with *off*, a power test or the kill switch.
+        startup_at: When a Job last sent `on`, unless a boot has been seen or a Job has sent `off` since.
         was_used: The slot has had a claim or a reclaim.
         failed_startup: The last claim failed before it was ready.
     """
@@ -78,6 +79,7 @@ class MachineFacts:
     had_owner: bool = False
     returned_at: datetime | None = None
     power_off_ordered: bool = False
+    startup_at: datetime | None = None
     was_used: bool = False
     failed_startup: bool = False
 
@@ -121,6 +123,7 @@ class GroundTruthMonitor(Monitor):
         starts_machine = entry.command == "on" and entry.result == "accepted"
         if entry.sender != MANUAL_SENDER:
             facts.shutdown_sent = entry.command == "off"
+            facts.startup_at = None if facts.shutdown_sent else entry.at
             if facts.shutdown_sent:
                 facts.reclaimed_boot_id, facts.rebooted_while_idle = "", False
             # A Node stays Ready for a while after a power-off, so it shows nothing about a machine that is booting.
@@ -139,7 +142,10 @@ class GroundTruthMonitor(Monitor):
             if facts.returned_at and (facts.shutdown_sent or (entry.at > facts.returned_at + grace and not is_claimed)):
                 facts.returned_at = None
             if facts.shutdown_sent or not is_claimed:
-                facts.powered_on_by_operator = facts.power_off_ordered = facts.failed_startup = False
+                facts.power_off_ordered = facts.failed_startup = False
+                # The first boot within one boot window of a startup is the operator's.
+                window = timedelta(seconds=state.history.settings.boot_window(None, None))
+                facts.powered_on_by_operator = facts.startup_at is not None and entry.at < facts.startup_at + window
 
     def _on_node(self, entry: ObjectChange, state: ReplayState) -> None:
         if not is_new_boot_id(entry):
@@ -147,6 +153,7 @@ class GroundTruthMonitor(Monitor):
         for slot, facts in self.facts.items():
             if (node_of(slot, state) or {}).get("metadata", {}).get("name") == entry.name:
                 facts.button_pressed, facts.woken = facts.button_pressed and not facts.woken, False
+                facts.startup_at = None
                 facts.rebooted_while_idle = self.has_owner(slot, state) and any(map(_is_idle, state.claims(slot)))
                 self._remember_reclaimed_boot(slot, state)
 
