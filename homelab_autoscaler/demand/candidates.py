@@ -154,7 +154,8 @@ class Candidates:
 
     def _why_not_ready_soon(self, entry: Candidate, claim: NodeClaim, node: CoreNode | None) -> Rejection | None:
         """Return why a pending or booting claim is not expected to become ready soon, or None."""
-        if not (wakes_machine(claim) or claim.status.power_requested_at) and observed_power(node) is PowerState.OFF:
+        is_woken = entry.group.spec.wake_on_demand or wakes_machine(claim) or claim.status.power_requested_at
+        if not is_woken and observed_power(node) is PowerState.OFF:
             return _unavailable("is waiting to be powered on manually")
         if is_outdated(entry.slot, node) and (sent_at := PowerOffCommand.read(entry.slot).at):
             seconds = self._settings.power_off_wait + self._settings.heartbeat_timeout

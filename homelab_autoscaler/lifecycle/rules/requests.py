@@ -68,7 +68,8 @@ class SourceRow(NamedTuple):
 
     Attributes:
         find: Returns the source's requests for a slot. It must not write.
-        is_last_resort: The function is costly, so it is called only if no request of an earlier row counts.
+        is_last_resort: The function is costly, so it is called only if no earlier row keeps the machine on or
+            wakes it.
     """
 
     find: Callable[[RequestInput], Iterable[MachineRequest]]
@@ -167,7 +168,8 @@ def find_requests(inputs: RequestInput) -> list[MachineRequest]:
     """Return all requests for the slot's machine, including those that are overruled."""
     requests: list[MachineRequest] = []
     for row in inputs.operator.sources:
-        if row.is_last_resort and (not all(old.overruled_by for old in requests) or find_veto(inputs, WAKE_ON_DEMAND)):
+        is_served = any(not old.overruled_by and (old.wakes or inputs.snapshot.is_running) for old in requests)
+        if row.is_last_resort and (is_served or find_veto(inputs, WAKE_ON_DEMAND)):
             continue
         for request in row.find(inputs):
             veto = find_veto(inputs, request.source)

@@ -170,6 +170,7 @@ def test_guest_that_loses_power_during_its_wake_job_is_started_again(create_hous
         pytest.param("hypervisor", 79571, id="a person resumes a machine during its startup"),
         pytest.param("hypervisor", 79603, id="a boot after a Job that found the machine off is no restart"),
         pytest.param("nas", 980548, id="a dependent is requested after it has ignored its shutdown"),
+        pytest.param("ollama", 980613, id="a pod wakes an adopted machine whose claim is pending"),
     ],
 )
 def test_household_with_hard_shutdowns_keeps_every_rule(example, seed):
