@@ -128,9 +128,9 @@ def test_only_the_first_boot_in_a_boot_window_is_the_result_of_the_startup():
 
 
 @pytest.mark.parametrize(
-    ("was_woken", "has_owner", "is_manual"), [(False, True, True), (True, False, True), (True, True, False)]
+    ("was_woken", "has_owner", "is_manual"), [(False, True, True), (True, False, False), (True, True, False)]
 )
-def test_reboot_under_a_ready_claim_changes_nothing_unless_an_owners_machine_was_woken(was_woken, has_owner, is_manual):
+def test_reboot_under_a_ready_claim_changes_nothing_unless_the_machine_was_woken(was_woken, has_owner, is_manual):
     boot = replace(after_startup(-60) if was_woken else OLD_BOOT, manual=True, has_owner=has_owner)
     claim = make.claim(phase="ready", committed=True, created=-3600, readyAt=timestamp_at(-3000))
     found = records(boot, claim=claim, node=node("new")).boot
