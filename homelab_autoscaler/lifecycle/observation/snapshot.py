@@ -239,8 +239,11 @@ class SlotSnapshot(SlotObjects):
         return self.command.succeeded and not self.boot.claim_uid
 
     def has_booted_during(self, job: Job) -> bool:
-        """Return whether this is a shutdown Job, and the machine has booted since it began."""
-        booted_at = self.boot.since if job_type(job) == names.JOB_TYPE_SHUTDOWN else None
+        """Return whether this is a shutdown Job, and a boot without a claim has begun since the Job did.
+
+        The operator's own boot may be older than the Job, because its kubelet can register late.
+        """
+        booted_at = self.boot.since if self.boot.manual and job_type(job) == names.JOB_TYPE_SHUTDOWN else None
         return booted_at is not None and booted_at > job_timeout_start(job, self.now)
 
     def settle_until(self) -> datetime | None:

@@ -1,7 +1,7 @@
 """Keeps checking an unsuspended Job, because scheduling its pod and pulling its image can take minutes.
 
 Until the power command has begun, the Job is stopped if a guard blocks its operation or if the Node is no longer
-drained. A command that has begun is left to finish, unless the machine has booted since.
+drained. A command that has begun is left to finish, unless a boot without a claim has begun since.
 
 The container can start while the Job is being stopped. So the operation is rolled back only if it is certain that the
 container never ran. Otherwise the Job counts as lost. See docs/design/crash-safety.md.

@@ -146,5 +146,5 @@ def test_boot_of_a_superseded_claim_counts_on_its_circuit(cluster):
 @pytest.mark.slow
 def test_boot_that_fails_at_the_gate_gets_one_shutdown_for_both_claims(cluster):
     supersede_during_boot(cluster, taints=(NO_NETWORK,))
-    cluster.run(1500)  # The user's request gets new claims until its three attempts are used up.
+    cluster.run(1800)  # The user's request gets new claims until its three attempts are used up.
     assert (cluster.commands(), any(claim.committed for claim in cluster.claims())) == (["on", "off"] * 3, False)
