@@ -35,7 +35,7 @@ class Boot(RecordWithDefaults):
     since: Time | None = None
     """When the operator first saw this boot. Absent if it has never seen the machine running."""
     manual: Flag = False
-    """The boot began without a claim. A return, a later *off* or a power-off removes this."""
+    """The boot began without a claim. A return, a power-off, or *off* while it has a claim removes this."""
     has_owner: Flag = False
     """The machine has had `killIfCommands` during this boot. That field disappears with a deleted schedule."""
     immediate_restarts: Count = 0

@@ -26,7 +26,7 @@ class Result(Enum):
     RECLAIMED = "Drained, then reclaimed for its owner"
     WAITS = "Waits"
     WAITS_FOR_OFF = "Waits for `keep-off`"
-    WAITS_FOR_SHED_NODES = "Ignored. In a power cut, waits until the nodes that mount it have shut down"
+    WAITS_FOR_SHED_NODES = "Ignored. In a power cut, waits for the nodes that mount it and are being shut down"
     WAITS_FOR_DRAIN = "Waits, as the pool's `drain` specifies"
     DELETES_POD = "The pod is deleted"
     IGNORED = "Ignored"
@@ -71,7 +71,7 @@ GUARDS: Final = (
           common.unobserved, WAITS, WAITS, BOTH, stops_unsuspended_job=False, is_internal=True),
     Guard("The decision table no longer requests the operation for this claim",
           common.no_longer_requested, NO_COMMAND, NO_COMMAND, BOTH, is_internal=True),
-    Guard("The machine is requested, also between two claims. A failed boot still gets one power cycle",
+    Guard("The machine is requested, even before its next claim exists. A failed boot still gets one power cycle",
           shutdown.wanted, NO_COMMAND, IGNORED),
     Guard("The pool is frozen",
           common.frozen, UNTOUCHED, UNTOUCHED, BOTH),
@@ -89,11 +89,11 @@ GUARDS: Final = (
 
     Guard("The node is protected, or it is not certain which machine or power device this is",
           shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
-    Guard("The machine has an owner, and runs a [boot without a claim](../design/boots.md). `keep-off` or a kill "
-          "switch ends this if the machine has a claim",
+    Guard("The machine has an owner, and runs a [boot without a claim](../design/boots.md). If it has a "
+          "claim, `keep-off` or a kill switch powers it off instead",
           shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
     Guard("The machine does not respond, and it is a host, is standalone, has an owner, was in use or has never "
-          "booted. This row also applies if the slot has no shutdown",
+          "booted. This row also applies if no shutdown method is configured",
           shutdown.unreachable, NO_COMMAND, NO_COMMAND),
     Guard("A standalone machine has no activity check",
           use.no_check, Result.WAITS_FOR_OFF, IGNORED),
@@ -114,10 +114,10 @@ GUARDS: Final = (
     Guard("A pod cannot be evicted",
           None, Result.WAITS_FOR_DRAIN, Result.DELETES_POD),
     Guard("Many machines of the pool stopped responding together. This row also applies after too many recent or "
-          "failed shutdowns, and if the machine restarted immediately after its last two",
+          "failed shutdowns, and if the machine restarted immediately after each of its last two shutdowns",
           shutdown.too_many_failures, WAITS, IGNORED),
 
-    Guard("The last Job ended without a command a short time ago",
+    Guard("The last shutdown Job sent no command, and its retry backoff has not expired",
           shutdown.retry_backoff, WAITS, WAITS, stops_unsuspended_job=False),
     Guard("Another process holds the slot's lock",
           common.locked, WAITS, WAITS, BOTH, stops_unsuspended_job=False),

@@ -13,6 +13,7 @@ from datetime import timedelta
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CSINode, PersistentVolume
@@ -22,6 +23,7 @@ from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError
+from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.power_off_command import Outcome
 from homelab_autoscaler.slot.remembered_node import LocalStorage, RememberedNode, StorageReason, is_restricted_label
 
@@ -74,10 +76,8 @@ class NodeRetention:
         """Return whether the Node may be deleted, given that its machine is off. Call this before every deletion."""
         if snapshot.is_foreign_node or _configured_reason(snapshot) is not None:
             return False
-        command, down_at = snapshot.command, snapshot.observation.since
-        is_late = command.at and down_at and (down_at - command.at).total_seconds() > snapshot.power_off_wait
-        if snapshot.boot.is_owners or command.outcome is Outcome.ALREADY_OFF or is_late:
-            return False  # A user may have suspended the machine. A running kubelet never registers again.
+        if _may_be_suspended(snapshot):
+            return False  # A kubelet that resumes never registers again.
         if _policy(snapshot) is NodeObjects.DELETE:
             return True
         return stored_finding(snapshot) is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
@@ -147,6 +147,15 @@ class NodeRetention:
         if name is None and unreadable is not None:
             raise UnreadableError(f"{unreadable.name}, {unreadable.unreadable_reason}")
         return name
+
+
+def _may_be_suspended(snapshot: SlotSnapshot) -> bool:
+    """Return whether a person may have suspended the machine, because it did not go down at its first command."""
+    command, down_at, since = snapshot.command, snapshot.observation.since, snapshot.boot.since or snapshot.now
+    is_late = command.at and down_at and (down_at - command.at).total_seconds() > snapshot.power_off_wait
+    shutdowns = (job for job in snapshot.jobs if job.succeeded and job_type(job) == names.JOB_TYPE_SHUTDOWN)
+    is_repeated = sum((job.status.completion_time or since) > since for job in shutdowns) > 1
+    return bool(snapshot.boot.is_owners or command.outcome is Outcome.ALREADY_OFF or is_late or is_repeated)
 
 
 def stored_finding(snapshot: SlotSnapshot) -> LocalStorage | None:

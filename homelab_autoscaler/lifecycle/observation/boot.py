@@ -123,10 +123,10 @@ def _new_boot(objects: SlotObjects, old: Boot, command: PowerOffCommand) -> Reco
         max(filter(None, (old.since, old.startup_at)), default=None),
     )
     came_up_at = came_up_at if (earliest or now) <= came_up_at <= now else now
-    is_started = old.startup_until is not None and came_up_at <= old.startup_until
-    if claim and claim.status.ready_at and not is_started:  # A reboot changes nothing.
+    follows_startup = old.startup_until is not None and came_up_at <= old.startup_until
+    if claim and claim.status.ready_at and not follows_startup:  # A reboot changes nothing.
         return Records(replace(old.without_startup(), id=boot_id, since=old.since or now), PowerOffCommand())
-    is_manual = not is_started and not (claim and (claim.metadata.creation_timestamp or now) <= came_up_at)
+    is_manual = not follows_startup and not (claim and (claim.metadata.creation_timestamp or now) <= came_up_at)
     sent_at = now if objects.has_begun_shutdown_job else command.at
     restart_time = timedelta(seconds=objects.power_off_wait + objects.slot.spec.startup_timeout)
     is_restart = is_manual and sent_at is not None and came_up_at <= sent_at + restart_time
@@ -141,16 +141,16 @@ def _new_boot(objects: SlotObjects, old: Boot, command: PowerOffCommand) -> Reco
 
 def _is_manual_boot_ended(objects: SlotObjects, boot: Boot) -> bool:
     """Return whether a user has ended the special treatment of a boot without a claim."""
-    claim, off, since = objects.owning_claim, objects.keep_off, boot.since or objects.now
+    claim, since = objects.owning_claim, boot.since or objects.now
     ends = (claim.metadata.deletion_timestamp, claim.status.finished_at) if claim else ()
     ended_at = min(filter(None, ends), default=None)
     claim = None if ended_at and ended_at <= since else claim  # That claim belongs to an earlier boot.
-    if claim and (off or objects.has_kill_switch_on or objects.is_tested_off):
+    if claim and (objects.keep_off or objects.has_kill_switch_on or objects.is_tested_off):
         return True
     if boot.has_owner:
         return False
     is_adopted = objects.stored_requests.adopted or objects.stored_requests.untested
-    return is_adopted or bool(off and off.set_at and off.set_at >= since) or bool(claim and is_deleted_by_user(claim))
+    return is_adopted or bool(claim and is_deleted_by_user(claim))
 
 
 def with_startup(boot: Boot, objects: SlotObjects, settings: Settings) -> Boot:

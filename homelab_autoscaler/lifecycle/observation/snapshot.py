@@ -101,8 +101,10 @@ class SlotSnapshot(SlotObjects):
     @property
     def kept_on_until(self) -> datetime | None:
         """Until when a machine without an owner stays on after a boot without a claim, or None."""
-        boot, group, spec = self.boot, self.group, self.slot.spec
+        boot, group, spec, off = self.boot, self.group, self.slot.spec, self.keep_off
         if not boot.manual or boot.has_owner or boot.since is None or group is None:
+            return None
+        if off and off.set_at and off.set_at >= boot.since:
             return None
         duration = (group.spec.manual_power_on and group.spec.manual_power_on.keep_for) or timedelta()
         if spec.activity_check or spec.probe:  # A person needs time to begin to use the machine.

@@ -10,7 +10,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import new_condition
+from homelab_api.conditions import find_condition, new_condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.jobs.client import power_request_of, runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids
@@ -70,18 +70,7 @@ class PowerConditionTracker:
         if result is None or result.result.activity is not None:
             return result
         self._record_meters(snapshot, job, result)
-        message = result.message or NO_RESULT_MESSAGE
-        status: bool | None = None  # The condition's status: True if on, False if off and None for Unknown.
-        if result.result.no_answer:
-            reason, message = NO_ANSWER, result.result.message
-        elif result.reported_power is None:
-            reason = "NotQueried" if result.sent_nothing else "NotConfirmed"
-        else:
-            status = result.reported_power is PowerAction.ON
-            reason = "DeviceReportsOn" if status else "DeviceReportsOff"
-        self._conditions[snapshot.key] = new_condition(
-            SlotCondition.POWER, status, reason, f"Job {job.name}: {message}"
-        )
+        self._conditions[snapshot.key] = _power_condition(job, result)
         return result
 
     def _record_meters(self, snapshot: SlotSnapshot, job: Job, driver_exit: DriverExit) -> None:
@@ -93,17 +82,35 @@ class PowerConditionTracker:
         record_meter_verdict(self._client, snapshot.slot, result, job_ended_at(job) or snapshot.now)
 
     def current_condition(self, snapshot: SlotSnapshot) -> Condition | None:
-        """Return the `Power` condition to write, or None if there is nothing to write.
-
-        The result is None for a slot that uses scripts. It is also None if the slot already has the condition and this
-        process has recorded no answer, for example after a restart.
-        """
+        """Return the `Power` condition to write, or None for a slot that uses scripts."""
         if snapshot.slot.spec.power is None:
             return None
-        latest = self._conditions.get(snapshot.key)
-        if latest is not None or any(entry.type == SlotCondition.POWER for entry in snapshot.slot.status.conditions):
-            return latest
-        return new_condition(SlotCondition.POWER, None, "NotQueried", "The power device has not been queried yet.")
+        if snapshot.key not in self._conditions:
+            self._conditions.setdefault(snapshot.key, self._initial_condition(snapshot))
+        return self._conditions[snapshot.key]
+
+    def _initial_condition(self, snapshot: SlotSnapshot) -> Condition:
+        """Return the stored condition, unless an earlier process stopped before it wrote the last Job's answer."""
+        stored = find_condition(snapshot.slot.status.conditions, SlotCondition.POWER)
+        if stored is None:
+            return new_condition(SlotCondition.POWER, None, "NotQueried", "The power device has not been queried yet.")
+        ended = {at: job for job in snapshot.jobs if runs_power_driver(job) and (at := job_ended_at(job))}
+        job = ended[max(ended)] if ended and max(ended) >= (stored.last_transition_time or snapshot.now) else None
+        result = self._pods.driver_exit(job) if job else None
+        return _power_condition(job, result) if job and result and result.result.activity is None else stored
+
+
+def _power_condition(job: Job, result: DriverExit) -> Condition:
+    message = result.message or NO_RESULT_MESSAGE
+    status: bool | None = None  # The condition's status: True if on, False if off and None for Unknown.
+    if result.result.no_answer:
+        reason, message = NO_ANSWER, result.result.message
+    elif result.reported_power is None:
+        reason = "NotQueried" if result.sent_nothing else "NotConfirmed"
+    else:
+        status = result.reported_power is PowerAction.ON
+        reason = "DeviceReportsOn" if status else "DeviceReportsOff"
+    return new_condition(SlotCondition.POWER, status, reason, f"Job {job.name}: {message}")
 
 
 INDEX_DEVICE: Final = "device"

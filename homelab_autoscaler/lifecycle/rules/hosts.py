@@ -131,8 +131,8 @@ def dependency_requests(inputs: RequestInput) -> Iterator[MachineRequest]:
 
 def _requests_host(dependent: SlotSnapshot, inputs: RequestInput) -> bool:
     """Return whether the dependent is requested, and is running or could start once this host is usable."""
-    if (claim := dependent.live_claim) is None:  # Its next claim can wait for an earlier power-off command.
-        return dependent.is_running and replace(inputs, snapshot=dependent).wakes
+    if (claim := dependent.live_claim) is None:  # Its next claim can wait for an earlier shutdown.
+        return is_active(dependent) and replace(inputs, snapshot=dependent).wakes
     if dependent.keep_off or dependent.is_reclaimed:
         return False
     if dependent.is_running:

@@ -167,6 +167,8 @@ def test_guest_that_loses_power_during_its_wake_job_is_started_again(create_hous
         pytest.param("backup", 418624, id="a forced machine that restarts before its Job ends"),
         pytest.param("gaming-pc", 418666, id="an owner's boot before the shutdown Job ends"),
         pytest.param("power-cut", 79447, id="a startup finds the machine on while its Node is outdated"),
+        pytest.param("nas", 20020, id="a person suspends a machine that has ignored two shutdowns"),
+        pytest.param("hypervisor", 79523, id="a guest is requested while its shutdown Job waits for its host"),
         pytest.param("hypervisor", 79571, id="a person resumes a machine during its startup"),
         pytest.param("hypervisor", 79603, id="a boot after a Job that found the machine off is no restart"),
         pytest.param("nas", 980548, id="a dependent is requested after it has ignored its shutdown"),

@@ -44,3 +44,24 @@ def test_node_that_registers_during_its_shutdown_job_is_cordoned_although_it_is_
     cluster.run(30)
     assert cluster.condition(cluster.node(), "Ready")
     assert not cluster.get(Pod, "work").spec.node_name
+
+
+@pytest.mark.parametrize("manual", [{}, {"keepFor": "1h"}], ids=["the Job finishes", "the Job is stopped"])
+def test_manual_boot_that_the_shutdown_job_may_have_reached_gets_no_pods(cluster, manual):
+    cluster.apply_group(template={"capacity": CAPACITY}, wakeOnDemand={}, manualPowerOn=manual)
+    cluster.add_machine(boot_seconds=10)
+    start_slow_shutdown(cluster, cluster.claim_and_wait_until_ready())
+    machine, job = cluster.simulated_machine("m"), cluster.scripts.runs[-1][2]
+    cluster.call_in_loop(lambda: machine.command("off", job))
+    cluster.run(70)
+    cluster.press_power_button()
+    create_pending_pod(cluster.client, "work")
+    cluster.until("the machine is up", lambda: cluster.power() == "up", step=0.1)
+    cluster.set_behaviour("m", firmware_delay=300)  # The Job's retry takes effect after five minutes.
+    cluster.call_in_loop(lambda: machine.command("off", job))
+    cluster.run(290)
+    assert cluster.condition(cluster.node(), "Ready")
+    assert not cluster.get(Pod, "work").spec.node_name
+    cluster.set_behaviour("m", firmware_delay=1)
+    cluster.until("the pod runs", lambda: cluster.get(Pod, "work").spec.node_name, within=900, step=10)
+    assert cluster.commands()[-1] == "on"

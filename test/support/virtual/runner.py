@@ -295,7 +295,7 @@ class VirtualRunner:
             try:
                 scenario.run(pool, MACHINE)
                 (scenario.wait_for_end or wait_until_off)(pool, MACHINE)
-                if scenario.slot.get("driver") and boot_seconds_for(scenario) >= MIN_JOB_TTL / 4:
+                if scenario.slot.get("driver"):
                     pool.settle(MIN_JOB_TTL)  # Otherwise a Job could expire in only one of the idle periods below.
                 pool.settle(IDLE_SECONDS_AFTER_FAULT if first_injector.triggered.is_set() else IDLE_SECONDS)
                 ended_at = cluster.time.now()

@@ -41,8 +41,8 @@ def booting():
     return HistoryBuilder().claim("c", "booting").command("on", "c-startup").power("booting")
 
 
-def guest_booted(host_power="up"):
-    history = HistoryBuilder().put("slot", "m", spec={"dependsOn": ["h"]}).power(host_power, "h")
+def dependent_booted(host_power="up", **spec):
+    history = HistoryBuilder().put("slot", "m", spec={"dependsOn": ["h"], **spec}).power(host_power, "h")
     return history.command("on", "c-startup").power("up")
 
 
@@ -282,13 +282,20 @@ VIOLATIONS = {
     ),
     "S20": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=False))),
     "S20 old response": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=True).wait(20))),
-    "S21 early startup": (HostOutlastsDependents, lambda: guest_booted("booting")),
+    "S21 early startup": (HostOutlastsDependents, lambda: dependent_booted("booting")),
     "S21 host went down": (
         HostOutlastsDependents,
-        lambda: guest_booted().power("off", "h").wait(20).command("on", "c-wake"),
+        lambda: dependent_booted().power("off", "h").wait(20).command("on", "c-wake"),
     ),
-    "S21 just unplugged": (HostOutlastsDependents, lambda: guest_booted().unplug(60).command("off", "s", machine="h")),
-    "S21 early shutdown": (HostOutlastsDependents, lambda: guest_booted().command("off", "s", machine="h")),
+    "S21 just unplugged": (
+        HostOutlastsDependents,
+        lambda: dependent_booted().unplug(60).command("off", "s", machine="h"),
+    ),
+    "S21 unplugged guest": (
+        HostOutlastsDependents,
+        lambda: dependent_booted(power={"proxmox": {}}).unplug(500).wait(430).command("off", "s", machine="h"),
+    ),
+    "S21 early shutdown": (HostOutlastsDependents, lambda: dependent_booted().command("off", "s", machine="h")),
     "S18 claimed": (NoObsoleteJobUnsuspended, lambda: booted().job("s", "shutdown").unsuspend("s")),
     "S18 not claimed": (NoObsoleteJobUnsuspended, lambda: HistoryBuilder().job("s", "startup").unsuspend("s")),
     "S10 no slot": (AllowedTargets, lambda: booted().delete("slot", "m").command("off", "c-startup")),
@@ -486,13 +493,13 @@ VALID_SCENARIOS = {
     "S20": (NoPowerOffWhileProbeFails, lambda: shut_down(booted().probe(responds=True))),
     "S21 host just went down": (
         HostOutlastsDependents,
-        lambda: guest_booted().power("off", "h").wait(5).command("on", "c-wake"),
+        lambda: dependent_booted().power("off", "h").wait(5).command("on", "c-wake"),
     ),
     "S21 unplugged for long": (
         HostOutlastsDependents,
-        lambda: guest_booted().unplug(500).wait(430).command("off", "s", machine="h"),
+        lambda: dependent_booted().unplug(500).wait(430).command("off", "s", machine="h"),
     ),
-    "S21": (HostOutlastsDependents, lambda: guest_booted().power("off").command("off", "s", machine="h")),
+    "S21": (HostOutlastsDependents, lambda: dependent_booted().power("off").command("off", "s", machine="h")),
     "S18": (NoObsoleteJobUnsuspended, lambda: shut_down(delete_claim(booted()))),
     "S10": (AllowedTargets, lambda: shut_down(booted())),
     "L1": (BecomesIdle, booted),

@@ -107,9 +107,9 @@ class GroundTruthMonitor(Monitor):
         elif entry.kind == "node":
             self._on_node(entry, state)
         elif entry.kind == "slot":
-            # *Off* ends a boot without a claim, except an owner's boot that has no claim.
-            is_owners = self.has_owner(entry.name, state) and not any(map(requests_machine, state.claims(entry.name)))
-            is_ended = is_required_off(entry.name, entry.at, state) and not is_owners
+            # *Off* ends an owner's boot only while the machine has a claim.
+            is_claimed = any(map(requests_machine, state.claims(entry.name)))
+            is_ended = is_claimed and is_required_off(entry.name, entry.at, state)
             self.facts[entry.name].powered_on_by_operator |= is_ended and state.is_on(entry.name)
         elif entry.kind == "claim":
             self._on_claim(entry, state)

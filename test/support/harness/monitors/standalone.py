@@ -40,8 +40,8 @@ class NoPowerOffWhileProbeFails(Monitor):
 class HostOutlastsDependents(Monitor):
     """A Job powers a machine on only while its hosts are up. No Job powers a host off until that machine is off.
 
-    The operator needs some time to notice that a host has gone down. It cannot tell a dependent that has been unplugged
-    for a long time from one that is off, and a forced shutdown waits only for a dependent that it can see.
+    The operator needs some time to notice that a host has gone down. A guest needs its host whenever it runs. A
+    physical machine needs it only over the network, so once unplugged, it counts only for the time of a reboot.
     """
 
     guarantee = "S21"
@@ -73,8 +73,9 @@ class HostOutlastsDependents(Monitor):
             hidden_since = (
                 entry.at if is_forced_off(entry.machine, entry.at, state) else entry.at - _SILENT_DEPENDENT_TIME
             )
-            looks_off = all(state.is_hidden(dependent, at) for at in (hidden_since, entry.at))
-            is_running = by_job and state.is_on(dependent) and not looks_off
+            is_guest = "proxmox" in state.slot_spec(dependent).get("power", {})
+            is_unplugged = all(state.is_hidden(dependent, at) for at in (hidden_since, entry.at))
+            is_running = by_job and state.is_on(dependent) and (is_guest or not is_unplugged)
             if is_running and entry.machine in state.slot_spec(dependent).get("dependsOn", ()):
                 yield f"{entry.sender} powered {entry.machine} off although {dependent} is on and depends on it"
 

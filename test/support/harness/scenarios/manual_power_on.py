@@ -56,12 +56,14 @@ def owners_kubelet_stops(pool: VirtualPool, machine: str) -> None:
 
 
 def claim_resumes_owners_machine(pool: VirtualPool, machine: str) -> None:
-    """The owner's machine sleeps until its reclaim has ended. A claim resumes it, and the owner gets it back."""
+    """The owner's machine sleeps until its reclaim has ended. A claim resumes it and ends. The owner gets it back."""
     pool.settle()
     pool.send_manual_command("off")
     pool.until("the reclaim has ended", lambda: MachineOwner(pool, machine).phase == "gone")
     pool.settle()
-    pool.create_claim(machine)
+    claim = pool.create_claim(machine)
+    pool.until("ready", lambda: pool.phase(claim) == "ready")
+    pool.delete_claim(claim)
 
 
 def _wait_until_reported(pool: VirtualPool, machine: str) -> None:
@@ -96,6 +98,8 @@ def _scenario(run: Callable[..., None], **fields: Any) -> Scenario:
 
 # If the claim is gone before a retry, the lock is taken again with the next number. No Job uses that number.
 _SHUTDOWN_NUMBER_PATHS: Final = (r"slot .*/shutdown-sequence",)
+# The reclaim may end the claim before the claim reports its wait.
+_WAITING_PATHS: Final = (r"claim .*status\.conditions\.Waiting.*",)
 
 MANUAL_POWER_ON_SCENARIOS: Final = (
     _scenario(owners_machine_does_not_join, machine={"dead": True}, wait_for_end=_wait_until_reported),
@@ -105,14 +109,13 @@ MANUAL_POWER_ON_SCENARIOS: Final = (
         before=_owner_powers_on,
         machine={"suspends": True},
         wait_for_end=_wait_until_left_to_owner,
-        # The reclaim may end the claim before the readiness gate has labelled the Node.
-        benign=(r"node .* metadata\.labels\..*/node", r"node .* spec\.providerID"),
+        benign=_WAITING_PATHS,
     ),
     _scenario(
         window_borrows_owners_machine,
         before=_owner_powers_on,
         wait_for_end=_wait_until_left_to_owner,
-        benign=(r"claim .*status\.conditions\.Waiting.*",),  # The reclaim may end the claim before it reports the wait.
+        benign=_WAITING_PATHS,
     ),
     _scenario(
         owner_powers_on_after_shutdown,

@@ -64,7 +64,11 @@ def _fail_first_shutdown(pool: VirtualPool, code: ExitCode) -> None:
 
 
 def _wait_for_successor(pool: VirtualPool) -> None:
-    pool.until("the successor is ready", lambda: any(c.replaced_uid and c.phase == "ready" for c in pool.claims()))
+    # A claim loses its deadline in the last write of becoming ready.
+    pool.until(
+        "the successor is ready",
+        lambda: any(c.replaced_uid and c.phase == "ready" and not c.spec.deadline_at for c in pool.claims()),
+    )
 
 
 def _run_pod(pool: VirtualPool, machine: str) -> timedelta:

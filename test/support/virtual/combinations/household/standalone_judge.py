@@ -64,10 +64,9 @@ class StandaloneJudge(Judge):
         return super()._derived_requests() | wanted
 
     def must_wake(self) -> bool:
-        """A dependent does not need its host after too many failed boots, or before its own shutdown Job has ended."""
+        """A dependent does not need its host after too many failed boots."""
         dependents = self._dependent_judges().items()
         excused = {name for name, judge in dependents if judge.boots.is_exhausted(self._cluster.seconds)}
-        excused |= {computer.name for computer in self._household.machines if "off" in computer.drivers}
         return super().must_wake() and bool(self.requests() - excused)
 
     def has_reason_to_wake(self) -> bool:
