@@ -81,7 +81,8 @@ def stored_boot(slot: Node, claims: Iterable[NodeClaim], command: PowerOffComman
         return boot
     boot, is_shut_down = Boot(), (command or PowerOffCommand.read(slot)).succeeded
     for claim in sorted(claims, key=lambda entry: entry.active):
-        if claim.committed and (claim.wants_machine or not is_shut_down):
+        has_begun = claim.status.job_name or claim.status.ready_at  # The finalizer is written before that.
+        if claim.committed and has_begun and (claim.wants_machine or not is_shut_down):
             boot = boot.for_claim(claim.uid)
     return boot
 

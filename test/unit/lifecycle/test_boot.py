@@ -177,6 +177,12 @@ def test_lost_boot_is_manual_unless_the_claim_has_sent_a_startup(text, claim, is
     assert (found.id, found.since, found.manual) == ("old", NOW, is_manual)
 
 
+@pytest.mark.parametrize(("phase", "job"), [("pending", ""), ("failed", ""), ("booting", "startup")])
+def test_claims_finalizer_replaces_a_lost_boot_only_once_the_claim_has_a_job(phase, job):
+    claim = make.claim(phase=phase, committed=True, deleting=True, jobName=job)
+    assert make.snapshot(claim).has_pending_shutdown == bool(job)
+
+
 @pytest.mark.parametrize("text", [None, "", "[]", '{"outcome":"Maybe"}'])
 def test_lost_command_is_unknown_once_a_shutdown_has_begun(text):
     annotations = {names.ANNOTATION_SHUTDOWN_SEQUENCE: "1"} | (

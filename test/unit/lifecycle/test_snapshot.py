@@ -65,7 +65,7 @@ def rejection_reason(snapshot, operation, claim_uid, job):
 
 
 def test_shutdown_is_not_due_while_startup_job_runs(make):
-    claim = make.claim(phase="booting", committed=True, deleting=True)
+    claim = make.claim(phase="booting", committed=True, deleting=True, jobName="startup")
     assert next_event(make.snapshot(claim).decision_input()) is Operation.SHUTDOWN_NODE
     assert next_event(make.snapshot(claim, jobs=[make.job("startup")]).decision_input()) is None
 
@@ -171,7 +171,7 @@ def test_new_claim_starts_powered_off_machine_without_waiting(make):
 
 
 def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
-    claim = make.claim(phase="booting", committed=True, deleting=True)
+    claim = make.claim(phase="booting", committed=True, deleting=True, jobName="startup")
     snapshot = make.snapshot(claim, heartbeat=Heartbeat.NOT_FOUND)
     assert snapshot.power is PowerState.OFF
     assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
@@ -179,13 +179,13 @@ def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
 
 
 def test_machine_without_node_is_confirmed_off_after_shutdown_job(make):
-    claim = make.claim(phase="booting", committed=True, deleting=True)
+    claim = make.claim(phase="booting", committed=True, deleting=True, jobName="startup")
     snapshot = make.snapshot(claim, slot=slot_after(make, SENT), heartbeat=Heartbeat.NOT_FOUND)
     assert can_finalize_claim(snapshot.decision_input())
 
 
 def test_deleted_node_object_does_not_prove_power_off(make):
-    claim = make.claim(phase="ready", committed=True, deleting=True)
+    claim = make.claim(phase="ready", committed=True, deleting=True, jobName="startup")
     snapshot = make.snapshot(claim, heartbeat=Heartbeat.NOT_FOUND)
     assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
     assert not can_finalize_claim(snapshot.decision_input())
