@@ -62,6 +62,8 @@ class PowerOffCommand(Record):
     """`<Node UID>/<time of its Ready condition>` before the command. A change can show a return from sleep."""
     last_heartbeat: Text = ""
     """The kubelet's last heartbeat when the power device confirmed the power-off. Absent without a confirmation."""
+    is_repeated: Flag = False
+    """The machine stayed on after an earlier Job had succeeded."""
     is_stopping: Flag = False
     """A startup may follow at once, although Kubernetes has not noticed the power-off yet."""
 
@@ -98,4 +100,5 @@ class PowerOffCommand(Record):
             return replace(self, refused_at=at, error=error, failure=failure)
         if outcome is Outcome.ALREADY_OFF and self.may_take_effect and self.outcome is not outcome:
             outcome = Outcome.SENT  # The earlier command has taken effect.
-        return PowerOffCommand(outcome, at, error=error, failure=failure, node_before=self.node_before)
+        kept = PowerOffCommand(node_before=self.node_before, is_repeated=self.is_repeated or self.succeeded)
+        return replace(kept, outcome=outcome, at=at, error=error, failure=failure)

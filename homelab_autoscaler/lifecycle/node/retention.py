@@ -13,7 +13,6 @@ from datetime import timedelta
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Final
 
-from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CSINode, PersistentVolume
@@ -23,7 +22,6 @@ from homelab_autoscaler.phase.usable import drain_taint_time
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError
-from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.power_off_command import Outcome
 from homelab_autoscaler.slot.remembered_node import LocalStorage, RememberedNode, StorageReason, is_restricted_label
 
@@ -151,11 +149,9 @@ class NodeRetention:
 
 def _may_be_suspended(snapshot: SlotSnapshot) -> bool:
     """Return whether a person may have suspended the machine, because it did not go down at its first command."""
-    command, down_at, since = snapshot.command, snapshot.observation.since, snapshot.boot.since or snapshot.now
+    command, down_at = snapshot.command, snapshot.observation.since
     is_late = command.at and down_at and (down_at - command.at).total_seconds() > snapshot.power_off_wait
-    shutdowns = (job for job in snapshot.jobs if job.succeeded and job_type(job) == names.JOB_TYPE_SHUTDOWN)
-    is_repeated = sum((job.status.completion_time or since) > since for job in shutdowns) > 1
-    return bool(snapshot.boot.is_owners or command.outcome is Outcome.ALREADY_OFF or is_late or is_repeated)
+    return bool(snapshot.boot.is_owners or command.outcome is Outcome.ALREADY_OFF or is_late or command.is_repeated)
 
 
 def stored_finding(snapshot: SlotSnapshot) -> LocalStorage | None:
