@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.demand.trigger import Trigger
+    from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 _UNKNOWN_PODS: Final = "the pods on its node"
 _NODE_STARTUP_WAIT: Final = timedelta(minutes=5)
@@ -46,7 +47,7 @@ class PodRequests:
         if claim and claim.active and snapshot.is_usable and (request := find_min_size_request(inputs)):
             yield replace(request, is_polled=True)
         elif requester := (snapshot.node and self._find_requester(inputs)) or self._find_waiting_pod(inputs):
-            yield MachineRequest(WAKE_ON_DEMAND, requester, wakes=snapshot.live_claim is not None, is_polled=True)
+            yield MachineRequest(WAKE_ON_DEMAND, requester, wakes=_may_wake(snapshot), is_polled=True)
 
     def _find_waiting_pod(self, inputs: RequestInput) -> str:
         """Return the first pod that names or mounts the machine, or that is pending and waits for it, or ""."""
@@ -81,10 +82,16 @@ class PodRequests:
         return blocking_pods[0].pod.requester if blocking_pods else ""
 
 
+def _may_wake(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine has a live claim, or went down during a drain that its pods can still take back."""
+    take_back, is_down = snapshot.take_back, not (snapshot.is_running or snapshot.boot.is_owners)
+    return snapshot.live_claim is not None or bool(is_down and take_back.released_uid and not take_back.may_have_sent)
+
+
 def _may_keep_on(inputs: RequestInput) -> bool:
     """Return whether pods may request the machine. Without an active claim, it must be able to run them soon."""
     snapshot, boot = inputs.snapshot, inputs.snapshot.boot
-    if snapshot.live_claim is not None:
+    if _may_wake(snapshot):
         return True
     is_starting = boot.since and snapshot.now - boot.since < _NODE_STARTUP_WAIT
     may_serve = snapshot.is_running and (is_starting or snapshot.node is None)  # Only a Node has to accept pods.

@@ -198,9 +198,10 @@ class SlotSnapshot(SlotObjects):
         first, which is harmless for a machine that is already off. A machine that was in use gets none.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        is_busy = self.shutdown_progress.in_progress or self.now < (self.boot.startup_until or self.now)
-        skips_attempt = not claim.deleting or (self.is_unreachable_after_use and not is_busy)
-        stopped_counts_as_off = heartbeat_stopped and (skips_attempt or self._shutdown_was_attempted(claim))
+        skips_attempt = self.is_unreachable_after_use and not self.shutdown_progress.in_progress
+        may_be_booting = self.now < (self.boot.startup_until or self.now)
+        is_settled = not may_be_booting and (skips_attempt or self._shutdown_was_attempted(claim))
+        stopped_counts_as_off = heartbeat_stopped and (not claim.deleting or is_settled)
         return needs_shutdown(claim, self.boot, appears_off=stopped_counts_as_off)
 
     def _shutdown_was_attempted(self, claim: NodeClaim) -> bool:
@@ -209,20 +210,15 @@ class SlotSnapshot(SlotObjects):
         return has_ended and (self.command.refused_at is None or self.command.failure is Failure.UNREACHABLE)
 
     def never_booted_and_unreachable(self, claim: NodeClaim) -> bool:
-        """Return whether the claim's machine never booted and its shutdown Job could not reach it.
+        """Return whether no boot has followed the last startup, and the claim's shutdown Job got no response.
 
         Another shutdown attempt would fail in the same way.
         """
         record = self.shutdown_progress
         has_ended = record.claim_uid == claim.uid and record.ended_at is not None
-        if not has_ended or self.command.failure is not Failure.UNREACHABLE or claim.status.ready_at is not None:
+        if not has_ended or self.command.failure is not Failure.UNREACHABLE or self.boot.startup_at is None:
             return False
-        if self.power is PowerState.ON or self.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
-            return False
-        # With a Node from an earlier boot, the machine has not booted if its Ready condition has not changed since.
-        ready, requested_at = self.node_ready_condition, claim.status.power_requested_at
-        changed_at = ready.last_transition_time if ready else None
-        return ready is None or bool(changed_at and requested_at and changed_at <= requested_at)
+        return self.power is PowerState.OFF and self.heartbeat in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}
 
     # Past shutdowns
 

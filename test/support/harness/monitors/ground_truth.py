@@ -55,6 +55,7 @@ class MachineFacts:
 
     Attributes:
         powered_on_by_operator: A Job powered the machine on, or the cluster shows nothing to the contrary.
+        operators_boot_id: The last boot of the operator that was not shut down. A person's resume keeps that ID.
         button_pressed: The machine's current run did not begin with a command from a Job.
         woken: A wake Job started it last. That begins a new run only if the boot ID changes.
         reclaimed_boot_id: The boot of a PowerButton reclaim, until a return or a Job's power-off.
@@ -70,6 +71,7 @@ class MachineFacts:
     """
 
     powered_on_by_operator: bool = False
+    operators_boot_id: str = ""
     button_pressed: bool = True
     woken: bool = False
     reclaimed_boot_id: str = ""
@@ -125,7 +127,7 @@ class GroundTruthMonitor(Monitor):
             facts.shutdown_sent = entry.command == "off"
             facts.startup_at = None if facts.shutdown_sent else entry.at
             if facts.shutdown_sent:
-                facts.reclaimed_boot_id, facts.rebooted_while_idle = "", False
+                facts.reclaimed_boot_id, facts.operators_boot_id, facts.rebooted_while_idle = "", "", False
             # A Node stays Ready for a while after a power-off, so it shows nothing about a machine that is booting.
             is_up = state.power.get(entry.machine) != "booting" and node_ready(entry.machine, state) == "True"
             is_visibly_on = entry.result == "unchanged" and is_up
@@ -143,15 +145,19 @@ class GroundTruthMonitor(Monitor):
                 facts.returned_at = None
             if facts.shutdown_sent or not is_claimed:
                 facts.power_off_ordered = facts.failed_startup = False
+                if facts.powered_on_by_operator and not facts.shutdown_sent:
+                    facts.operators_boot_id = _boot_id(node_of(entry.machine, state))
                 # The first boot within one boot window of a startup is the operator's.
                 window = timedelta(seconds=state.history.settings.boot_window(None, None))
                 facts.powered_on_by_operator = facts.startup_at is not None and entry.at < facts.startup_at + window
 
     def _on_node(self, entry: ObjectChange, state: ReplayState) -> None:
-        if not is_new_boot_id(entry):
-            return
+        is_back = conditions(entry.after or {}).get("Ready") == "True" != conditions(entry.before or {}).get("Ready")
         for slot, facts in self.facts.items():
-            if (node_of(slot, state) or {}).get("metadata", {}).get("name") == entry.name:
+            if (node_of(slot, state) or {}).get("metadata", {}).get("name") != entry.name:
+                continue
+            facts.powered_on_by_operator |= is_back and "" != facts.operators_boot_id == _boot_id(entry.after)
+            if is_new_boot_id(entry):
                 facts.button_pressed, facts.woken = facts.button_pressed and not facts.woken, False
                 facts.startup_at = None
                 facts.rebooted_while_idle = self.has_owner(slot, state) and any(map(_is_idle, state.claims(slot)))

@@ -48,7 +48,7 @@ class StandaloneJudge(Judge):
             self._check_blocked_at = self._cluster.seconds
         super().sample()
         self._wanted_since = {name: since for name, since in self._wanted_since.items() if name in self.requests()}
-        self._wanted_at_power_off &= self._wanted_since.keys()
+        self._wanted_at_power_off &= self._waking_requests()
         self._mounted_since = {name: self._mounted_since.get(name, self._cluster.seconds) for name in self._mounts()}
 
     def _may_stay_on(self) -> bool:
@@ -64,10 +64,12 @@ class StandaloneJudge(Judge):
         return super()._derived_requests() | wanted
 
     def must_wake(self) -> bool:
-        """A dependent does not need its host after too many failed boots."""
-        dependents = self._dependent_judges().items()
-        excused = {name for name, judge in dependents if judge.boots.is_exhausted(self._cluster.seconds)}
-        return super().must_wake() and bool(self.requests() - excused)
+        return super().must_wake() and bool(self._waking_requests())
+
+    def _waking_requests(self) -> set[str]:
+        """A dependent does not need its host during the backoff after too many failed boots."""
+        dependents, now = self._dependent_judges().items(), self._cluster.seconds
+        return self.requests() - {name for name, judge in dependents if judge.boots.is_exhausted(now)}
 
     def has_reason_to_wake(self) -> bool:
         # A guest that has just lost its host still looks like a running dependent.
