@@ -55,7 +55,7 @@ class MachineFacts:
 
     Attributes:
         powered_on_by_operator: A Job powered the machine on, or the cluster shows nothing to the contrary.
-        operators_boot_id: The last boot of the operator that was not shut down. A person's resume keeps that ID.
+        operators_boot_id: A boot that the operator began or got back, and has not shut down. A resume keeps it.
         button_pressed: The machine's current run did not begin with a command from a Job.
         woken: A wake Job started it last. That begins a new run only if the boot ID changes.
         reclaimed_boot_id: The boot of a PowerButton reclaim, until a return or a Job's power-off.
@@ -137,6 +137,8 @@ class GroundTruthMonitor(Monitor):
             facts.button_pressed &= not starts_machine or facts.claimed_while_ready or facts.woken
         elif starts_machine:
             facts.button_pressed, facts.woken = True, False
+            if (facts.powered_on_by_operator or facts.returned_at) and not facts.shutdown_sent:
+                facts.operators_boot_id = _boot_id(node_of(entry.machine, state))
             # In the grace period of a return, this looks like a reboot.
             grace = timedelta(seconds=state.history.settings.return_grace)
             # To the operator, powering a claimed machine off and on looks like a reboot.
@@ -145,8 +147,6 @@ class GroundTruthMonitor(Monitor):
                 facts.returned_at = None
             if facts.shutdown_sent or not is_claimed:
                 facts.power_off_ordered = facts.failed_startup = False
-                if facts.powered_on_by_operator and not facts.shutdown_sent:
-                    facts.operators_boot_id = _boot_id(node_of(entry.machine, state))
                 # The first boot within one boot window of a startup is the operator's.
                 window = timedelta(seconds=state.history.settings.boot_window(None, None))
                 facts.powered_on_by_operator = facts.startup_at is not None and entry.at < facts.startup_at + window
