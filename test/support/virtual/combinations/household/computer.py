@@ -42,7 +42,7 @@ class Boot:
 
     Attributes:
         woken_at: When a driver began it. It is infinite for any other boot.
-        kept_since: When its `manualPowerOn.keepFor` began, unless the user or a power cut has ended that time.
+        kept_since: When its `manualPowerOn.keepFor` began, unless the user has ended that time.
         is_owners: The machine has an owner, and may be reclaimed whenever nothing requests it.
         is_reboot_under_claim: It continues the previous boot, provided that a request lasts until it is seen.
         is_seen: The machine has responded for long enough that the operator knows this boot.

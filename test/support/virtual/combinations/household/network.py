@@ -84,6 +84,8 @@ class Network(threading.local):
         # A stopped Job is deleted together with its result.
         if action == "off" and (context.was_stopped or (self._sent and (code or computer.machine.is_on))):
             computer.unproven_at = self._cluster.seconds
+        if action == "off" and not (code or computer.machine.is_on):
+            computer.boot.is_seen = False  # After a successful shutdown Job, even a resume is a new boot.
         # A wake Job only repeats the command of a boot.
         if action == "on" and not self._job.endswith("-wake") and not context.was_stopped:
             self._household.judges[computer.name].on_startup_end(has_failed=bool(code))
