@@ -295,29 +295,24 @@ def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(mak
 
 
 @pytest.mark.parametrize(
-    ("progress", "status", "node", "heartbeat", "expected"),
+    ("progress", "startup_at", "node", "heartbeat", "expected"),
     [
-        ({}, {}, None, Heartbeat.NOT_FOUND, True),
-        ({"inProgress": True, "endedAt": None}, {}, None, Heartbeat.NOT_FOUND, False),
-        ({"claimUid": "other"}, {}, None, Heartbeat.NOT_FOUND, False),
-        ({}, {"readyAt": timestamp_at(-20)}, None, Heartbeat.NOT_FOUND, False),
-        ({}, {}, node_since("Unknown", -31), Heartbeat.STOPPED, True),
-        ({}, {}, node_since("Unknown", -30), Heartbeat.STOPPED, True),
-        ({}, {}, node_since("Unknown", -29), Heartbeat.STOPPED, False),
-        ({}, {}, node_since("Unknown", None), Heartbeat.STOPPED, False),
-        ({}, {"powerRequestedAt": None}, node_since("Unknown", -31), Heartbeat.STOPPED, False),
-        ({}, {}, node_since("Unknown", -31), Heartbeat.UNKNOWN, False),
-        ({}, {}, node_since("True", -31), Heartbeat.STOPPED, False),
+        ({}, -30, None, Heartbeat.NOT_FOUND, True),
+        ({"inProgress": True, "endedAt": None}, -30, None, Heartbeat.NOT_FOUND, False),
+        ({"claimUid": "other"}, -30, None, Heartbeat.NOT_FOUND, False),
+        ({}, None, None, Heartbeat.NOT_FOUND, False),
+        ({}, -30, node_since("Unknown", -31), Heartbeat.STOPPED, True),
+        ({}, -30, node_since("Unknown", -31), Heartbeat.UNKNOWN, False),
+        ({}, -30, node_since("True", -31), Heartbeat.STOPPED, False),
     ],
 )
-def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(
-    make, progress, status, node, heartbeat, expected
+def test_unanswered_shutdown_is_final_only_if_no_boot_has_followed_the_startup(
+    make, progress, startup_at, node, heartbeat, expected
 ):
-    """The machine never booted if its Node is absent or was already unreachable at the power-on request (-30)."""
-    claim = make.claim(phase="failed", committed=True, **{"powerRequestedAt": timestamp_at(-30), **status})
+    claim, boot = make.claim(phase="failed", committed=True), Boot(startup_at=startup_at and make.at(startup_at))
     progress = {"claimUid": CLAIM_UID, "endedAt": timestamp_at(0), **progress}
     for command, is_final in ((UNREACHABLE, expected), (REFUSED, False)):
-        snapshot = make.snapshot(claim, node=node, heartbeat=heartbeat, slot=slot_with(make, progress, command))
+        snapshot = make.snapshot(claim, node=node, heartbeat=heartbeat, slot=slot_with(make, progress, boot, command))
         assert snapshot.never_booted_and_unreachable(claim) is is_final
 
 
