@@ -31,7 +31,8 @@ pytestmark = [pytest.mark.vm, pytest.mark.timeout(0)]
 EXAMPLE = ROOT / "examples/nas"
 RESTIC_IMAGE = "localhost/homelab-e2e-restic:e2e"  # From hack/kind/vm/restic.sh.
 REPOSITORY = "/var/tmp/e2e-restic"
-SHORTEN_WINDOW = f"sed -i s/^MIN_WINDOW=120/MIN_WINDOW=40/ {SCRIPT_PATH}"
+SHORTEN_WINDOW = f"sed -i -e s/^MIN_WINDOW=120/MIN_WINDOW=40/ -e '/^LIMITS=/s/max-cpu 50/max-cpu 150/' {SCRIPT_PATH}"
+"""On an emulated CPU, a check takes seconds. In a third of the window, its own load counts three times as much."""
 START_SERVERS = """
 mkdir -p /srv/share /srv/cold /run/e2e-mount
 truncate -s 20M /run/e2e-disk /srv/share/music; mkfs.ext4 -qE lazy_itable_init=0,lazy_journal_init=0 /run/e2e-disk
