@@ -77,6 +77,9 @@ def address(empty_pool, installation, cluster, nas):
     cluster.until("the backup is gone", lambda: not cluster.get(f"/api/v1/namespaces/{NAMESPACE}"))
     empty_pool.remove()
     cluster.delete(SECRETS)
+    if nas.is_on():  # A failed test has left its servers and mounts, which would break the next scenario.
+        nas.power.cut_power(nas.name)
+        cluster.until("the guest is off", lambda: not nas.is_on())
     nas.power.switch(nas.name, "on")
     enable = [*shlex.split(nas.exec_command), "-nq", nas.name, "systemctl enable --now kubelet && sync"]
     cluster.until("the kubelet is enabled", lambda: subprocess.call(enable) == 0)
