@@ -151,7 +151,9 @@ class AutoscalerEnv:
                 self._cancel_failed_startup(claim, now)
             elif claim.phase == "pending":
                 self._booted_at[claim.uid] = now + self.boot_time
-                boot = {"status": {"phase": "booting", "startedAt": format_time(self.clock.now())}}
+                boot = {
+                    "status": {"phase": "booting", "jobName": "startup", "startedAt": format_time(self.clock.now())}
+                }
                 self.store.change(claim, {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, **boot})
             elif claim.phase == "booting" and now >= self._booted_at[claim.uid]:
                 self._finish_startup(claim)
