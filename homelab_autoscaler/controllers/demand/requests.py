@@ -83,7 +83,7 @@ class PodRequests:
 
 
 def _may_wake(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine has a live claim, or went down during a drain that its pods can still take back."""
+    """Return whether the machine is claimed, or went down during a drain that its pods can still take back."""
     take_back, is_down = snapshot.take_back, not (snapshot.is_running or snapshot.boot.is_owners)
     return snapshot.live_claim is not None or bool(is_down and take_back.released_uid and not take_back.may_have_sent)
 
