@@ -46,7 +46,7 @@ its Job ends, because a node stays Ready for about 45 seconds after it loses pow
 
 ² No claim requests the machine in these rules. The machine also
 [counts as on](decision-table.md#when-a-machine-counts-as-on) if its kubelet still renews its Lease, or if it has a
-pending shutdown. If a claim is deleted while the heartbeat is missing, the operator tries one shutdown, because the
+pending shutdown. If the last request ends while the heartbeat is missing, the operator tries one shutdown, because the
 machine may be hung or disconnected instead of off.
 
 ## What each rule does

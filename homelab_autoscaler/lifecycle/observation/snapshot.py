@@ -193,16 +193,24 @@ class SlotSnapshot(SlotObjects):
     def claim_needs_shutdown(self, claim: NodeClaim) -> bool:
         """Return whether the claim has a pending shutdown.
 
-        A machine that was ready and then lost its heartbeat normally counts as off and needs no shutdown. However, it
-        may only be hung or cut off from the network. A claim that is being deleted therefore gets one shutdown attempt
-        first, which is harmless for a machine that is already off. A machine that was in use gets none.
+        A machine that was ready and then lost its heartbeat counts as off while it is wanted. However, it may only be
+        hung or cut off from the network. It therefore gets one shutdown attempt afterwards, however its claim ended.
+        That is harmless for a machine that is already off. A machine that was in use gets none.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
         skips_attempt = self.is_unreachable_after_use and not self.shutdown_progress.in_progress
         may_be_booting = self.now < (self.boot.startup_until or self.now)
         is_settled = not may_be_booting and (skips_attempt or self._shutdown_was_attempted(claim))
-        stopped_counts_as_off = heartbeat_stopped and (not claim.deleting or is_settled)
+        stopped_counts_as_off = heartbeat_stopped and (claim.wants_machine or self.stays_adopted(claim) or is_settled)
         return needs_shutdown(claim, self.boot, appears_off=stopped_counts_as_off)
+
+    def stays_adopted(self, claim: NodeClaim) -> bool:
+        """Return whether an adoption, or the wait for a power test, still wants the machine of this claim.
+
+        Neither wakes the machine, so no other claim follows a failed one until the machine is up.
+        """
+        is_requested = self.stored_requests.adopted or self.stored_requests.untested
+        return is_requested and not (claim.deleting or claim.status.shutdown_job_name or self.is_kept_from_pods)
 
     def _shutdown_was_attempted(self, claim: NodeClaim) -> bool:
         """Return whether a shutdown Job for the claim has tried to reach the machine, and has ended."""

@@ -175,7 +175,7 @@ def test_guest_that_loses_power_during_its_wake_job_is_started_again(create_hous
         pytest.param("ci-runners", 841505, id="a pod wakes a machine that was suspended during its drain"),
         pytest.param("hypervisor", 841555, id="a host is off during the backoff of its guest"),
         pytest.param("gaming-pc", 841666, id="a resume does not change whose boot it is"),
-        pytest.param("power-cut", 841591, id="a machine whose claim has failed without a heartbeat counts as off"),
+        pytest.param("power-cut", 841591, id="a power cut after a claim has failed without a heartbeat"),
         pytest.param("power-cut", 841615, id="the time after a manual boot counts again after a power cut"),
         pytest.param("power-cut", 841767, id="a resume after the device has reported a power-off is a new boot"),
         pytest.param("nas", 980548, id="a dependent is requested after it has ignored its shutdown"),

@@ -550,6 +550,21 @@ class TestRequestsThatDoNotWake:
         wait_until_ready(cluster)
         assert (sources(cluster), job_commands(cluster)) == (before, [])
 
+    @pytest.mark.parametrize("end", ["power cut", "keep-off", "unclaim"])
+    def test_hung_machine_is_powered_off_only_when_it_is_no_longer_wanted(self, cluster, untested, end):
+        add_running_machine(cluster, untested=untested, **POWER_CUT_POOL)
+        cluster.set_behaviour("m", kubelet_hung=True)
+        cluster.run(1800)
+        assert (cluster.slot().status.last_claim.reason, cluster.slot().status.phase) == ("MachineGone", "off")
+        assert not job_commands(cluster)
+        assert not cluster.condition(cluster.slot(), "NeedsHuman")
+        if end == "power cut":
+            cluster.ups.report(LOW_BATTERY)
+        else:
+            run_cli(cluster, f"{end} m")
+        wait_until_off(cluster)
+        assert job_commands(cluster) == ["off"]
+
     def test_machine_is_powered_on_once_after_a_power_cut(self, cluster, untested):
         add_running_machine(cluster, untested=untested, **POWER_CUT_POOL)
         cluster.ups.report(LOW_BATTERY)

@@ -54,5 +54,5 @@ def test_suspect_pool_delays_claim_failures_but_not_user_requests(cluster, outag
     window = cluster.settings.boot_window()
     cluster.run(2 * window - (cluster.seconds - detected_at) - 30)
     assert slots_with_machine_gone(cluster, outage_claims) == [], "each claim's grace period follows the pool's delay"
-    cluster.until("gone", lambda: slots_with_machine_gone(cluster, outage_claims) == SLOT_NAMES[1:], within=230)
     assert all(job_commands(cluster, name) == ["on"] for name in SLOT_NAMES[1:])
+    cluster.until("gone", lambda: slots_with_machine_gone(cluster, outage_claims) == SLOT_NAMES[1:], within=230)

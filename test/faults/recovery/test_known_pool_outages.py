@@ -5,6 +5,7 @@ and "Webhook outages" in test/field-reports.md.
 """
 
 import pytest
+from virtual.queries import is_off_and_idle
 
 from homelab_autoscaler.runtime.errors import TransportError
 from kube_sandbox.apiserver import Fault
@@ -85,32 +86,18 @@ def test_claims_survive_twenty_minutes_without_heartbeats_from_whole_pool(cluste
 
 
 @pytest.mark.exhaustive
-def test_machine_that_reconnects_after_claim_failed_is_powered_off(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_behaviour("m", kubelet_hung=True)
-    cluster.run(1320)
-    assert cluster.phase(claim) == "failed"
-    assert cluster.power() == "up"
-    assert cluster.commands() == ["on"], "no power-off without a heartbeat or a deleted claim"
-    assert cluster.node() is not None
-    cluster.set_behaviour("m", kubelet_hung=False)
-    cluster.until("off", lambda: cluster.power() == "off", within=300)
-    cluster.until("Node deleted", lambda: cluster.node() is None, within=300)
-    assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-def test_hung_machine_is_powered_off_when_claim_is_deleted(cluster):
+@pytest.mark.parametrize("is_deleted", [True, False], ids=["deleted", "MachineGone"])
+def test_hung_machine_is_powered_off_however_its_claim_ends(cluster, is_deleted):
     """Off, hung and disconnected machines look the same. A power-off is harmless if already off."""
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(120)
-    cluster.delete_claim(claim)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("off", lambda: cluster.power() == "off", within=60)
+    if is_deleted:
+        cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=1200, step=10)
     assert cluster.commands() == ["on", "off"]
+    assert cluster.increase_size(), "the slot is free"
 
 
 @pytest.mark.exhaustive
@@ -138,7 +125,7 @@ def test_hung_machine_is_power_cycled_when_requested_again(cluster):
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", within=1200, step=10)
     cluster.run_autoscaler(1, 500)
-    assert cluster.commands()[:3] == ["on", "on", "off"]
+    assert cluster.commands()[:3] == ["on", "off", "on"]
     cluster.set_behaviour("m", kubelet_hung=False)
     cluster.run_autoscaler(1, 300)
     assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]

@@ -260,6 +260,17 @@ def test_reclaim_without_power_button_is_detected(history, is_violation):
     assert detects(NoReclaimWithoutPowerButton, history) == is_violation
 
 
+@pytest.mark.parametrize(("boot_id", "is_owners"), [("first", False), ("second", True)])
+def test_button_gives_the_operators_machine_to_its_owner_only_with_a_new_boot_id(boot_id, is_owners):
+    def report(history, ready, boot_id):
+        status = {"conditions": [{"type": "Ready", "status": ready}], "nodeInfo": {"bootID": boot_id}}
+        return history.put("node", "node-m", by="", status=status)
+
+    history = report(release(boot(with_owner())).delete("claim", "c").power("off"), "Unknown", "first")
+    history = report(history.command("on", "hand").power("up"), "True", boot_id)
+    assert detects(NoPowerOffUnderOwner, shut_down(history)) == is_owners
+
+
 @pytest.mark.parametrize(("boot_id", "was_asleep"), [("first", True), ("second", False)])
 def test_machine_that_a_job_starts_is_the_owners_only_with_the_reclaimed_boot_id(boot_id, was_asleep):
     def started():

@@ -78,7 +78,7 @@ class Judge:
         self._visible_since = self._stalled_since = self._shed_since = math.inf
         self._had_reason_at = self._on_at = self._reachable_at = self._reclaimable_at = -math.inf
         self._loop = RebootLoop()
-        self._seen_running_at = -math.inf
+        self._was_seen_running = False
         self._is_adopted = "wakeOnDemand" not in computer.pool
         self._wanted_since: dict[str, float] = {}
         self._wanted_at_power_off: set[str] = set()
@@ -135,7 +135,7 @@ class Judge:
         is_visible = computer.is_up and computer.is_visible
         self._visible_since = min(self._visible_since, now) if is_visible else math.inf
         is_seen = now - self._visible_since >= self._seen_seconds
-        self._seen_running_at = now if is_seen else self._seen_running_at if computer.is_up else -math.inf
+        self._was_seen_running = computer.is_up and (is_seen or self._was_seen_running)
         computer.boot.is_seen |= is_seen
         if computer.boot.is_reboot_under_claim and not computer.boot.is_seen and not self._is_claim_certain():
             computer.begin_boot_without_claim(now)
@@ -175,9 +175,7 @@ class Judge:
         is_inhibited = computer.has_power_device and now < computer.inhibited_until
         is_broken = computer.fault not in {None, Fault.CHECK, Fault.LATE} or is_inhibited or computer.is_watched
         is_cut_off = computer.is_virtual and not computer.host.is_reachable
-        # After one boot window without a heartbeat, the claim fails and the machine counts as off.
-        counts_as_on = now < self._seen_running_at + self._cluster.settings.boot_window()
-        is_hung = computer.has_power_device and counts_as_on and not computer.answered_in_use
+        is_hung = computer.has_power_device and self._was_seen_running and not computer.answered_in_use
         is_reclaimed = computer.reclaimed or computer.with_owner
         return is_reclaimed or is_broken or is_cut_off or not (computer.is_visible or is_hung)
 
