@@ -194,7 +194,12 @@ def never_booted(inputs: GuardInput) -> Blocked | None:
 
 
 def _wrong_machine(inputs: GuardInput) -> Blocked | None:
-    """Run no Job while the Node is another slot's machine. A script might use the Node name to reach it."""
+    """Run no Job while the machine runs as another Node, or while its Node is another slot's machine.
+
+    In the second case, a script might use the Node name to reach that other machine.
+    """
+    if inputs.snapshot.identity.other_node_name:
+        return Blocked(LEFT_ON, why_left_on(inputs.snapshot), effect=Effect.CANCEL)
     problem = inputs.snapshot.identity.wrong_machine_message
     if not problem:
         return None

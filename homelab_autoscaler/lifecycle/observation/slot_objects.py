@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import (
+    ClaimPhase,
     Group,
     Node,
     NodeClaim,
@@ -357,9 +358,11 @@ class SlotObjects:
 def recorded_node_name(claim: NodeClaim | None, slot: Node) -> str:
     """Return the Node name recorded on the claim, or else the slot's.
 
-    The recorded name keeps track of a running machine if `spec.kubernetesNodeName` changes.
+    The recorded name keeps track of a running machine if `spec.kubernetesNodeName` changes. After a claim has failed,
+    a new name is a correction, so it applies at once.
     """
-    return (claim.status.node_name if claim else "") or slot.spec.kubernetes_node_name
+    recorded = claim.status.node_name if claim and claim.phase is not ClaimPhase.FAILED else ""
+    return recorded or slot.spec.kubernetes_node_name
 
 
 def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachine | None:

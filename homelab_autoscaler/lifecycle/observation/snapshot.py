@@ -197,20 +197,21 @@ class SlotSnapshot(SlotObjects):
         hung or cut off from the network. It therefore gets one shutdown attempt afterwards, however its claim ended.
         That is harmless for a machine that is already off. A machine that was in use gets none.
         """
-        heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
         skips_attempt = self.is_unreachable_after_use and not self.shutdown_progress.in_progress
         may_be_booting = self.now < (self.boot.startup_until or self.now)
         is_settled = not may_be_booting and (skips_attempt or self._shutdown_was_attempted(claim))
-        stopped_counts_as_off = heartbeat_stopped and (claim.wants_machine or self.stays_adopted(claim) or is_settled)
-        return needs_shutdown(claim, self.boot, appears_off=stopped_counts_as_off)
+        stopped_counts_as_off = self.heartbeat is Heartbeat.STOPPED and (claim.wants_machine or is_settled)
+        appears_off = self.power is PowerState.OFF and (stopped_counts_as_off or self.stays_adopted(claim))
+        return needs_shutdown(claim, self.boot, appears_off=appears_off)
 
     def stays_adopted(self, claim: NodeClaim) -> bool:
-        """Return whether an adoption, or the wait for a power test, still wants the machine of this claim.
+        """Return whether an adoption, or the wait for a power test, still wants the machine of a claim that has ended.
 
         Neither wakes the machine, so no other claim follows a failed one until the machine is up.
         """
         is_requested = self.stored_requests.adopted or self.stored_requests.untested
-        return is_requested and not (claim.deleting or claim.status.shutdown_job_name or self.is_kept_from_pods)
+        is_overruled = claim.deleting or claim.status.shutdown_job_name or self.is_kept_from_pods
+        return is_requested and not claim.active and not is_overruled
 
     def _shutdown_was_attempted(self, claim: NodeClaim) -> bool:
         """Return whether a shutdown Job for the claim has tried to reach the machine, and has ended."""

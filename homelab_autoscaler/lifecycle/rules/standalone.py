@@ -1,4 +1,4 @@
-"""When a standalone machine or a host stays on without a claim. See docs/concepts/power-off.md."""
+"""When a standalone machine, a host or a renamed node stays on without a claim. See docs/concepts/power-off.md."""
 
 from __future__ import annotations
 
@@ -17,6 +17,8 @@ HOST_WITHOUT_CHECK: Final = (
 def why_left_on(snapshot: SlotSnapshot) -> str:
     """Return why the operator does not power the machine off when its claim ends, or "" if it does."""
     spec = snapshot.slot.spec
+    if name := snapshot.identity.other_node_name:
+        return f'the machine is running as node "{name}", which would not be drained. Correct spec.kubernetesNodeName'
     if (spec.probe is None and not snapshot.is_host) or spec.unsupported_reason:
         return ""
     if not spec.has_shutdown:

@@ -127,4 +127,4 @@ def test_not_ready_node_that_renews_its_lease_counts_as_on(cluster):
     assert set(new_commands) == {"off"}
     assert 1 <= len(new_commands) <= cluster.settings.max_attempts + 1
     cluster.set_behaviour("m", power_off="obey")
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=2 * 3600)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=2 * 3600)

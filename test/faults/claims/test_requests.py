@@ -16,7 +16,7 @@ from virtual.request_hooks import RequestHook, is_job_creation
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
-from homelab_api.core import Pod
+from homelab_api.core import CoreNode, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions.base import Actor
@@ -25,6 +25,7 @@ from homelab_autoscaler.actions.script_claims import ScriptRequest
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.requests import ENDED_SCRIPTS, MAX_SCRIPTS, StoredRequests
 
@@ -564,6 +565,25 @@ class TestRequestsThatDoNotWake:
             run_cli(cluster, f"{end} m")
         wait_until_off(cluster)
         assert job_commands(cluster) == ["off"]
+
+    @pytest.mark.parametrize("seconds", [60, 1200], ids=["ready claim", "failed claim"])
+    def test_machine_whose_node_is_deleted_gets_no_power_command(self, cluster, untested, seconds):
+        add_running_machine(cluster, untested=untested)
+        lose_power(cluster, seconds)
+        cluster.client.delete(CoreNode, "node-m", None)
+        cluster.restart()
+        cluster.run(1200)
+        cluster.press_power_button()
+        wait_until_ready(cluster)
+        assert not job_commands(cluster)
+
+    def test_request_follows_a_machine_that_is_renamed_while_it_is_down(self, cluster, untested):
+        add_running_machine(cluster, untested=untested)
+        lose_power(cluster, 1200)
+        cluster.rename_node("m", "node-new")
+        cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"kubernetesNodeName": "node-new"}}))
+        cluster.press_power_button()
+        assert (wait_until_ready(cluster).status.node_name, job_commands(cluster)) == ("node-new", [])
 
     def test_machine_is_powered_on_once_after_a_power_cut(self, cluster, untested):
         add_running_machine(cluster, untested=untested, **POWER_CUT_POOL)

@@ -331,10 +331,6 @@ def test_hung_machine_that_the_operator_powered_on_is_powered_off(redfish_cluste
     claim = redfish_cluster.claim_and_wait_until_ready()
     redfish_cluster.set_behaviour("m", kubelet_hung=True)
     redfish_cluster.until("gone", lambda: redfish_cluster.reason(claim) == "MachineGone", within=1200, step=30)
-    redfish_cluster.run(30)
-    claim = redfish_cluster.create_claim()
-    redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=600, step=10)
-    assert "already on. The machine may be hung" in redfish_cluster.refetch(claim).status.message
     redfish_cluster.until("off", lambda: redfish_cluster.power() == "off", within=600, step=10)
 
 

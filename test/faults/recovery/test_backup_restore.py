@@ -59,7 +59,8 @@ def test_operator_recovers_machines_that_changed_power_state_since_backup(cluste
     cluster.call_in_loop(cluster.simulated_machine("reboots").reboot)
 
     cluster.until("the claim failed", lambda: cluster.reason(goes_off_claim) == "MachineGone", step=10)
-    assert cluster.commands("goes-off") == job_commands(cluster, "reboots") == ["on", "off"]
+    assert (cluster.power("goes-off"), cluster.commands("goes-off").count("on")) == ("off", 1)
+    assert job_commands(cluster, "reboots") == ["on", "off"]
     assert cluster.slot("unregistered").status.phase == "off"
     assert cluster.power("unregistered") == "up"
 

@@ -6,6 +6,7 @@ See docs/guides/maintenance.md.
 from dataclasses import replace
 
 import pytest
+from virtual.cli import run_cli
 from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
@@ -116,6 +117,26 @@ def test_running_machine_moves_to_other_installation_when_label_is_removed(clust
 
 def update_slot_node_name(cluster):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"kubernetesNodeName": "node-new"}}))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["", "unclaim m --force"], ids=["deleted claim", "forced"])
+def test_renamed_machine_gets_no_power_off_until_its_slot_is_corrected(cluster, command):
+    cluster.add_machine(hardware_ids=MACHINE_IDS)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.rename_node("m", "node-new")
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    cluster.until("NeedsHuman", lambda: "NeedsHuman" in cluster.reasons("m"), within=360)
+    if command:
+        run_cli(cluster, command)
+    else:
+        cluster.delete_claim(claim)
+    cluster.run(300)
+    assert job_commands(cluster) == ["on"]
+    assert not [claim for claim in cluster.claims() if claim.active], "the webhook allows the correction"
+    update_slot_node_name(cluster)
+    cluster.until("off", lambda: cluster.power() == "off", within=600)
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow

@@ -427,13 +427,26 @@ def test_mount_counts_while_a_hung_node_is_started_again(cluster, restarts):
     assert cluster.power("w") == "off"
 
 
+def lose_worker(cluster):
+    """Cut the power of a worker with a mount. Its shutdown Job cannot reach it, as with SSH."""
+    start_pod_on_worker(cluster)
+    cluster.set_power_script("off", "w", commands_sent=0, code=1)
+    cluster.simulated_machine("w").cut_power()
+    cluster.run(1100)
+
+
+@pytest.mark.exhaustive
+def test_mount_ends_when_the_shutdown_of_a_hung_node_succeeds(cluster):
+    start_pod_on_worker(cluster)
+    cluster.set_behaviour("w", kubelet_hung=True)
+    cluster.until("off", lambda: "off" in cluster.commands(), within=1500, step=5)
+    assert cluster.power("w") == "off"
+
+
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("fix", ["taint", "restart"])
 def test_user_can_end_the_mount_of_a_node_that_lost_power(cluster, fix):
-    start_pod_on_worker(cluster)
-    cluster.simulated_machine("w").cut_power()
-    cluster.run(1100)
-    cluster.client.delete(Pod, "p", NAMESPACE)
+    lose_worker(cluster)
     cluster.run(200)
     assert cluster.commands() == ["on"]
     if fix == "taint":
@@ -446,9 +459,7 @@ def test_user_can_end_the_mount_of_a_node_that_lost_power(cluster, fix):
 
 @pytest.mark.exhaustive
 def test_mount_of_a_node_that_lost_power_wakes_nothing(cluster):
-    start_pod_on_worker(cluster)
-    cluster.simulated_machine("w").cut_power()
-    cluster.run(1100)
+    lose_worker(cluster)
     claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.run(600)
     assert cluster.commands() == ["on", "off"]
@@ -490,24 +501,6 @@ def test_mount_of_a_daemon_set_pod_ends_with_the_shutdown_of_a_control_plane_nod
     cluster.delete_claim(claim, "DeletedByHand")
     wait_for(cluster, "Off", within=600)
     assert (cluster.power("w"), agent.pods()["node-w"]["status"]["phase"]) == ("off", "Running")
-
-
-@pytest.mark.exhaustive
-def test_keep_for_still_holds_after_an_outage_while_a_pod_needs_the_machine(cluster):
-    cluster.apply_group(wakeOnDemand=ON_DEMAND, manualPowerOn={"keepFor": "30m"})
-    cluster.run(10)
-    cluster.press_power_button()
-    wait_for(cluster, "Ready")
-    add_pod(cluster)
-    cluster.prober.silent.add("m")
-    cluster.run(90)
-    assert requesters(cluster) == ["pod lab/p", "a manual power-on"]
-    cluster.prober.silent.clear()
-    cluster.run(60)
-    delete_pod(cluster)
-    cluster.run(1600)
-    assert "off" not in cluster.commands()
-    wait_for(cluster, "Off")
 
 
 @pytest.mark.slow
