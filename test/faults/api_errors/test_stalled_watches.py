@@ -3,8 +3,6 @@
 import pytest
 from harness.faults import matchers
 
-from homelab_autoscaler.slot.boot_record import Boot
-
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 
 
@@ -23,12 +21,6 @@ def test_unclaimed_machine_stays_on_for_claim_missing_from_cache(make_machine_ha
     assert harness.commands == []
 
 
-def _node_delete_finished(proxy):
-    """Return True once the operator has sent a few more requests after its last Node deletion."""
-    last = max(index for index, request in enumerate(proxy.requests) if matchers.deletes("nodes")(request))
-    return len(proxy.requests) > last + 3
-
-
 @pytest.mark.exhaustive
 def test_renewed_lock_is_not_acquired_based_on_stale_cache(machine_harness):
     """The cached lock has expired, but the resourceVersion precondition detects the renewal."""
@@ -36,12 +28,13 @@ def test_renewed_lock_is_not_acquired_based_on_stale_cache(machine_harness):
     machine_harness.pool.until("off is observed", lambda: machine_harness.slot.status.phase == "off")
     machine_harness.add_foreign_lock(0.6)
     lock_write = proxy.hold(matchers.takes_lock)
+    lock_response = proxy.hold(matchers.takes_lock, after_response=True)
     claim = machine_harness.pool.create_claim(machine_harness.machine)
     lock_write.wait()
     with proxy.frozen("slots"):
         machine_harness.add_foreign_lock(1.5)
         lock_write.release()
-        machine_harness.pool.until("the next reconcile has run", lambda: Boot.read(machine_harness.slot).claim_uid)
+        lock_response.wait().release()
         assert machine_harness.slot.metadata.annotations["homelab-autoscaler.dev/lock-owner"] == "somebody/7"
         assert machine_harness.pool.jobs() == []
     machine_harness.until_phase(claim, "ready")
