@@ -162,7 +162,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     unknown = missing_kubelet.why_shutdown_is_dropped(snapshot, claim, deps.settings)
     if unknown and (is_gone or snapshot.claim_needs_shutdown(claim)):
         deps.slot_status.set_conditions(snapshot.slot, unknown)
-    elif (not confirmed_off or snapshot.stays_adopted(claim)) and not left_to_owner:
+    elif (not confirmed_off or snapshot.is_requested_without_wake(claim)) and not left_to_owner:
         return requeue_at
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
 

@@ -194,7 +194,7 @@ def never_booted(inputs: GuardInput) -> Blocked | None:
 
 
 def _wrong_machine(inputs: GuardInput) -> Blocked | None:
-    """Run no Job while the machine runs as another Node, or while its Node is another slot's machine.
+    """Run no Job while the machine has a different Node name, or while its Node is another slot's machine.
 
     In the second case, a script might use the Node name to reach that other machine.
     """

@@ -358,8 +358,8 @@ class SlotObjects:
 def recorded_node_name(claim: NodeClaim | None, slot: Node) -> str:
     """Return the Node name recorded on the claim, or else the slot's.
 
-    The recorded name keeps track of a running machine if `spec.kubernetesNodeName` changes. After a claim has failed,
-    a new name is a correction, so it applies at once.
+    The recorded name keeps track of a running machine if `spec.kubernetesNodeName` changes. A failed claim uses the
+    slot's name, so that a user can correct a wrong one.
     """
     recorded = claim.status.node_name if claim and claim.phase is not ClaimPhase.FAILED else ""
     return recorded or slot.spec.kubernetes_node_name

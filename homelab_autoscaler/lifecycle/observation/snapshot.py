@@ -193,21 +193,22 @@ class SlotSnapshot(SlotObjects):
     def claim_needs_shutdown(self, claim: NodeClaim) -> bool:
         """Return whether the claim has a pending shutdown.
 
-        A machine that was ready and then lost its heartbeat counts as off while it is wanted. However, it may only be
-        hung or cut off from the network. It therefore gets one shutdown attempt afterwards, however its claim ended.
-        That is harmless for a machine that is already off. A machine that was in use gets none.
+        A machine that was ready and then lost its heartbeat counts as off while it is requested. However, it may only
+        be hung or cut off from the network. So when the last request ends, the operator tries one shutdown, which is
+        harmless for a machine that is already off. A machine that was in use gets none.
         """
         skips_attempt = self.is_unreachable_after_use and not self.shutdown_progress.in_progress
         may_be_booting = self.now < (self.boot.startup_until or self.now)
         is_settled = not may_be_booting and (skips_attempt or self._shutdown_was_attempted(claim))
         stopped_counts_as_off = self.heartbeat is Heartbeat.STOPPED and (claim.wants_machine or is_settled)
-        appears_off = self.power is PowerState.OFF and (stopped_counts_as_off or self.stays_adopted(claim))
+        appears_off = self.power is PowerState.OFF and (stopped_counts_as_off or self.is_requested_without_wake(claim))
         return needs_shutdown(claim, self.boot, appears_off=appears_off)
 
-    def stays_adopted(self, claim: NodeClaim) -> bool:
-        """Return whether an adoption, or the wait for a power test, still wants the machine of a claim that has ended.
+    def is_requested_without_wake(self, claim: NodeClaim) -> bool:
+        """Return whether the claim has ended, but an adoption or the wait for a power test still requests the machine.
 
-        Neither wakes the machine, so no other claim follows a failed one until the machine is up.
+        These requests do not power it on, so the next claim waits until it is up. Until then, the old claim keeps its
+        finalizer and its pending shutdown, because a power cut or a user can still require that shutdown.
         """
         is_requested = self.stored_requests.adopted or self.stored_requests.untested
         is_overruled = claim.deleting or claim.status.shutdown_job_name or self.is_kept_from_pods

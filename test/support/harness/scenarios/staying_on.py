@@ -19,7 +19,7 @@ def adoption_resumes(pool: VirtualPool, machine: str) -> None:
     del machine
     pool.send_manual_command("off")
     pool.pass_time(720)
-    pool.until("the claim has ended", lambda: not any(claim.holds_machine for claim in pool.claims()))
+    pool.until("the claim has ended", lambda: not any(claim.active for claim in pool.claims()))
     pool.send_manual_command("on")
 
 
