@@ -95,7 +95,7 @@ def test_hung_machine_is_powered_off_however_its_claim_ends(cluster, is_deleted)
     cluster.run(120)
     if is_deleted:
         cluster.delete_claim(claim)
-    cluster.until("off", lambda: is_off_and_idle(cluster), within=1200, step=10)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=300 if is_deleted else 1200, step=10)
     assert cluster.commands() == ["on", "off"]
     assert cluster.increase_size(), "the slot is free"
 

@@ -115,6 +115,16 @@ def test_running_machine_moves_to_other_installation_when_label_is_removed(clust
     assert cluster.commands() == ["on"]
 
 
+def rename_claimed_machine(cluster):
+    """Reboot a claimed machine under another Node name. Return its claim once the operator reports the new name."""
+    cluster.add_machine(hardware_ids=MACHINE_IDS)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.rename_node("m", "node-new")
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    cluster.until("NeedsHuman", lambda: "NeedsHuman" in cluster.reasons("m"), within=360)
+    return claim
+
+
 def update_slot_node_name(cluster):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"kubernetesNodeName": "node-new"}}))
 
@@ -122,11 +132,7 @@ def update_slot_node_name(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["", "unclaim m --force"], ids=["deleted claim", "forced"])
 def test_renamed_machine_gets_no_power_off_until_its_slot_is_corrected(cluster, command):
-    cluster.add_machine(hardware_ids=MACHINE_IDS)
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.rename_node("m", "node-new")
-    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
-    cluster.until("NeedsHuman", lambda: "NeedsHuman" in cluster.reasons("m"), within=360)
+    claim = rename_claimed_machine(cluster)
     if command:
         run_cli(cluster, command)
     else:
@@ -142,11 +148,7 @@ def test_renamed_machine_gets_no_power_off_until_its_slot_is_corrected(cluster, 
 @pytest.mark.slow
 @pytest.mark.parametrize("claimed_again", [False, True])
 def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, claimed_again):
-    cluster.add_machine(hardware_ids=MACHINE_IDS)
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.rename_node("m", "node-new")
-    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
-    cluster.until("NeedsHuman", lambda: "NeedsHuman" in cluster.reasons("m"), within=360)
+    claim = rename_claimed_machine(cluster)
     cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", step=10)
     cluster.run(60)
     condition = cluster.condition(cluster.slot(), "NeedsHuman")
