@@ -539,6 +539,18 @@ class TestPrecedence:
         assert (live_claim(cluster).uid, cluster.commands()) == (claim.uid, ["on"])
 
 
+@pytest.mark.exhaustive
+def test_hung_adopted_machine_is_powered_off_when_its_window_closes(cluster):
+    add_running_machine(cluster)
+    cluster.apply_schedule(schedule=window(-60, 30), mode="OnDemand")
+    cluster.run(10)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.advance_to("09:29")
+    assert (cluster.slot().status.last_claim.reason, job_commands(cluster)) == ("MachineGone", [])
+    wait_until_off(cluster, within=600)
+    assert job_commands(cluster) == ["off"]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("untested", [False, True], ids=["adopted", "untested"])
 class TestRequestsThatDoNotWake:
