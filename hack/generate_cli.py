@@ -48,7 +48,7 @@ You rarely need `--namespace`. A command finds a machine or pool in whichever na
 namespace of your kubeconfig context. Without a name, it uses the context's namespace if that has pools, and otherwise
 the namespaces that do. If you may not list all namespaces, it searches the context's namespace and `homelab-pools`.
 
-`claim`, `unclaim`, `reclaim`, `return`, `freeze` and `unfreeze` accept several names. If a name does not exist, they
+`on`, `off`, `auto`, `reclaim`, `return`, `freeze` and `unfreeze` accept several names. If a name does not exist, they
 change nothing. With `--wait`, they print each change of status, and exit with code 1 and the reason after a failure or
 after `--timeout`. A timeout does not undo the request.
 

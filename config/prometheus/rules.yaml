@@ -100,7 +100,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: Machine {{ $labels.slot }} failed to boot several times in a row
-            description: The machine is temporarily not used. Fix the cause, then run "homelab-autoscaler claim {{ $labels.slot }}" to retry.
+            description: The machine is temporarily not used. Fix the cause, then run "homelab-autoscaler on {{ $labels.slot }}" to retry.
             runbook_url: docs/reference/reasons.md#exhausted
         - alert: HomelabAutoscalerWrongMachine
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="WrongMachine"}) == 1

@@ -1002,11 +1002,11 @@ spec:
   - expression: variables.new == variables.old || !variables.new.matches('\\\\u00[4-7]') && (variables.isAuthor
       || variables.new.matches('^(\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true)?\\})?$'))
     message: you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler
-      claim`
+      on`
     reason: Forbidden
   - expression: oldObject == null || (!variables.new.matches('"adopted"\\s*:\\s*true') || variables.old.matches('"adopted"\\s*:\\s*true'))
     message: only the operator can set "adopted" in the annotation infra.homecluster.dev/requests. Use `homelab-autoscaler
-      claim`
+      on`
     reason: Forbidden
   - expression: variables.isAuthor || (!variables.new.matches('"untested"\\s*:\\s*true') || variables.old.matches('"untested"\\s*:\\s*true'))
     message: you are not allowed to set "untested" in the annotation infra.homecluster.dev/requests. Grant the RBAC
@@ -1020,8 +1020,8 @@ spec:
   - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'')
       == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
       != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
-    message: you are not allowed to set or undo a keep-off. Grant the RBAC verb "keep-off" on "nodes", for example
-      with the ClusterRole homelab-autoscaler-admin
+    message: you are not allowed to set or replace the mode off. Grant the RBAC verb "keep-off" on "nodes", for
+      example with the ClusterRole homelab-autoscaler-admin
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -280,3 +280,34 @@ subjects:
 - kind: ServiceAccount
   name: homelab-autoscaler
   namespace: homelab-autoscaler-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: homelab-autoscaler-liveness
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+rules:
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  resourceNames:
+  - homelab-autoscaler
+  verbs:
+  - list
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: homelab-autoscaler-liveness
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: homelab-autoscaler-liveness
+subjects:
+- apiGroup: rbac.authorization.k8s.io
+  kind: Group
+  name: system:authenticated

@@ -1,5 +1,5 @@
 # The pool of the backup machine. See docs/use-cases/backup.md.
-# For a backup that runs outside Kubernetes, use: homelab-autoscaler claim NODE -- COMMAND
+# For a backup that runs outside Kubernetes, use: homelab-autoscaler run NODE -- COMMAND
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Group
 metadata:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_autoscaler.slot.requests import StoredRequests
 
 if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
@@ -19,10 +20,9 @@ if TYPE_CHECKING:
 class Action(StrEnum):
     """Something that a user can do. The target is a slot, a ScheduledMachine or a Group."""
 
-    CLAIM = "claim"
-    RELEASE = "release"
-    KEEP_OFF = "keep-off"
-    UNDO_KEEP_OFF = "undo-keep-off"
+    ON = "on"
+    OFF = "off"
+    AUTO = "auto"
     RECLAIM = "reclaim"
     RETURN = "return"
     EXTEND = "extend"
@@ -44,11 +44,10 @@ class Access:
 
 
 _WRITES: Final[dict[Action, tuple[type[KubeObject], tuple[str, ...]]]] = {
-    Action.CLAIM: (Node, ("patch",)),
-    Action.RELEASE: (Node, ("patch",)),
+    Action.ON: (Node, ("patch",)),
+    Action.AUTO: (Node, ("patch",)),
     # Admission policies check the custom verbs "keep-off" and "reclaim".
-    Action.KEEP_OFF: (Node, ("patch", "keep-off")),
-    Action.UNDO_KEEP_OFF: (Node, ("patch", "keep-off")),
+    Action.OFF: (Node, ("patch", "keep-off")),
     Action.RECLAIM: (NodeReclaim, ("create", "reclaim")),
     Action.RETURN: (NodeReclaim, ("delete", "reclaim")),
     Action.EXTEND: (ScheduledMachine, ("patch",)),
@@ -73,7 +72,8 @@ def required_access(action: Action, target: KubeObject) -> tuple[Access, ...]:
         reclaims = NodeReclaim.resource
         may_return = Access("reclaim", reclaims.group, reclaims.plural, target.namespace, target.name)
         return (*required_access(Action.FOLLOW, target), may_return)
-    kind, verbs = _WRITES[action]
+    replaces_off = action in {Action.ON, Action.AUTO} and isinstance(target, Node) and StoredRequests.read(target).off
+    kind, verbs = _WRITES[Action.OFF if replaces_off else action]
     resource = kind.resource
     # RBAC cannot restrict `create` by name.
     return tuple(

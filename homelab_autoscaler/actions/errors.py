@@ -11,7 +11,3 @@ class InvalidInputError(ActionError):
     def __init__(self, field: str, problem: str) -> None:
         super().__init__(f"{field}: {problem}" if field else problem)
         self.field = field
-
-
-class NotClaimedError(ActionError):
-    """The machine has no request at all, so there is nothing to release."""

@@ -60,10 +60,10 @@ def frozen_pool_warning(actor: Actor, slot: Node, expires_at: datetime | None = 
     if expires_at is None:
         return warning
     if active_freeze.until is not None and active_freeze.until < expires_at:
-        return f"{warning} The time until then counts toward the claim's duration."
+        return f"{warning} The time until then counts toward its time on."
     return (
-        f"{warning} Unless you end the freeze sooner, the claim expires first. A machine that is off then does not "
-        "boot at all, and a machine that is on stays on until the freeze ends."
+        f"{warning} Unless you end the freeze sooner, its mode returns to auto first. A machine that is off then "
+        "does not boot at all, and a machine that is on stays on until the freeze ends."
     )
 
 

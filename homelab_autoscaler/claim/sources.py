@@ -42,10 +42,10 @@ class Source:
         return name if self is WAKE_ON_DEMAND else f"{requester.description} ({name})"
 
 
-MANUAL: Final = Source(Call.MANUAL, "a user", "until it is released", Reason.UNCLAIMED)
+MANUAL: Final = Source(Call.MANUAL, "a user", "until its mode is changed", Reason.UNCLAIMED)
 SCRIPT: Final = Source(Call.SCRIPT, "a command", "until the command exits")
 POWER_TEST: Final = Source(Call.POWER_TEST, "a power test", "until a test has passed")
-ADOPTION: Final = Source(Call.ADOPT, "its adoption", "until it is released or scaled down", Reason.UNCLAIMED)
+ADOPTION: Final = Source(Call.ADOPT, "its adoption", "until it is idle, or you run `auto` for it", Reason.UNCLAIMED)
 MANUAL_POWER_ON: Final = Source(Call.MANUAL_POWER_ON, "a manual power-on", "")
 AUTOSCALER: Final = Source(Call.INCREASE_SIZE, "Cluster Autoscaler", "until it is scaled down", Reason.IDLE)
 SCHEDULE: Final = Source(Call.SCHEDULE, "a schedule", "until its window closes", Reason.SCHEDULE_ENDED)

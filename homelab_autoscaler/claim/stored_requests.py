@@ -59,7 +59,7 @@ def current_requests(
         recorded = live
     elif recorded and (recorded.deleting or recorded.phase is not ClaimPhase.FAILED):
         recorded = None
-    # With `sets_on`, an unrecorded claim would set *on* again after `unclaim`.
+    # With `sets_on`, an unrecorded claim would set *on* again after `auto`.
     if recorded and (record.has_requests or sets_on):
         return replace(record, claim=_claim_key(slot, recorded), claim_expires_at=recorded.spec.expires_at)
     return replace(record, claim="", claim_expires_at=None)

@@ -53,9 +53,10 @@ COMMANDS: Final = {
     "dashboard": CommandEntry(_VIEW, "dashboard", "Serve the web UI on your computer."),
     "web-login": CommandEntry(_VIEW, "web_login", "Sign a phone in to the web UI with a QR code."),
     "energy": CommandEntry(_VIEW, "energy", "Show uptime, energy use, cost and savings."),
-    "claim": CommandEntry(_CONTROL, "claim", "Power on machines and keep them on."),
-    "unclaim": CommandEntry(_CONTROL, "claim", "Release machines that you no longer need.", "unclaim_app"),
-    "keep-off": CommandEntry(_CONTROL, "claim", "Power off machines and let nothing wake them.", "keep_off_app"),
+    "on": CommandEntry(_CONTROL, "modes", "Power on machines and keep them on.", "on_app"),
+    "off": CommandEntry(_CONTROL, "modes", "Power off machines and let nothing wake them.", "off_app"),
+    "auto": CommandEntry(_CONTROL, "modes", "Let pods and schedules decide when machines are on.", "auto_app"),
+    "run": CommandEntry(_CONTROL, "modes", "Keep machines on while a command runs on your computer.", "run_app"),
     "reclaim": CommandEntry(_CONTROL, "reclaim", "Take machines out of the cluster now and leave them on."),
     "return": CommandEntry(_CONTROL, "reclaim", "Return reclaimed machines to their pool.", "return_app"),
     "freeze": CommandEntry(_CONTROL, "freeze", "Pause all power operations in a pool."),
@@ -81,15 +82,18 @@ _SUGGESTIONS: Final = {
     "get": "status",
     "list": "status",
     "describe": "explain",
-    "on": "claim",
-    "wake": "claim",
-    "off": "unclaim",
-    "release": "unclaim",
+    "wake": "on",
+    "release": "auto",
     "thaw": "unfreeze",
     "rehearse": "power test",
     "test": "power test",
 }
 """The command to suggest for a word that has the same meaning but a different spelling."""
+_RENAMED: Final = {
+    "claim": 'Use "on", or "run MACHINE -- COMMAND".',
+    "unclaim": 'Use "auto". Instead of "unclaim --force", use "off --force".',
+    "keep-off": 'Use "off". Instead of "keep-off --undo", use "auto".',
+}
 
 
 class RootGroup(CommandGroup):
@@ -135,7 +139,7 @@ class RootGroup(CommandGroup):
         if name not in self.list_commands(ctx) and not ctx.resilient_parsing:
             known = [command for command, _, _ in self.summaries()]
             hint = f'Did you mean "{_SUGGESTIONS[name]}"?' if name in _SUGGESTIONS else did_you_mean(name, known)
-            ctx.fail(f'Unknown command "{name}". {hint}'.strip())
+            ctx.fail(f'Unknown command "{name}". {_RENAMED.get(name, hint)}'.strip())
         return super().resolve_command(ctx, args)
 
     def shell_complete(self, ctx: Any, incomplete: str) -> Any:
@@ -190,14 +194,14 @@ def _root(
 ) -> None:
     """Homelab Autoscaler powers the physical machines of a Kubernetes cluster on and off.
 
-    A machine stays on while a NodeClaim exists for it. Without one, it is drained and powered off.
+    Each machine is set to on, off or auto. With auto, it is on only while a pod, a schedule or a person needs it.
 
     Examples:
         # Show all machines
         homelab-autoscaler status
 
         # Power on a machine for two hours, and wait until it is ready
-        homelab-autoscaler claim mini-1 --for 2h --wait
+        homelab-autoscaler on mini-1 --for 2h --wait
     """
 
 

@@ -6,6 +6,7 @@ Commands use `open_cluster`. `connected` is a shortcut for code that needs only 
 
 from __future__ import annotations
 
+import os
 from contextlib import contextmanager, suppress
 from http import HTTPStatus
 from pathlib import Path
@@ -20,6 +21,7 @@ from homelab_autoscaler.addresses import docs_link
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING
+from homelab_autoscaler.cli.program import COMPLETE_VARIABLE
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
 from homelab_autoscaler.runtime import (
     ApiError,
@@ -36,6 +38,7 @@ from homelab_autoscaler.runtime import (
     load_config,
 )
 from homelab_autoscaler.runtime.client import Transport
+from homelab_autoscaler.views.operator import why_operator_stopped
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -215,6 +218,8 @@ def open_cluster(
 ) -> Iterator[Cluster]:
     """Yield the cluster that the flags select. As in kubectl, `--all-namespaces` overrides `--namespace`.
 
+    It first warns if the operator is not running.
+
     Raises:
         UsageError: There is no usable client configuration.
         CommandError: An API request inside the `with` block failed.
@@ -224,6 +229,8 @@ def open_cluster(
     transport = Transport(config, clock, on_date=clock.observe_date)
     client = Client(config, clock, transport=transport, field_manager="homelab-autoscaler-cli")
     try:
+        if COMPLETE_VARIABLE not in os.environ:
+            warn(why_operator_stopped(client, clock))
         yield Cluster(
             client,
             clock,

@@ -4,7 +4,7 @@ A command's docstring is its help text. It must end with examples, which are pri
 
 Examples:
         # Power on a machine for two hours
-        homelab-autoscaler claim mini-1 --for 2h
+        homelab-autoscaler on mini-1 --for 2h
 
 A flag is listed under the heading given by its `rich_help_panel`.
 """
@@ -115,7 +115,7 @@ class WrapperCommand(LeafCommand):
 
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
         """Return the words of the usage line after the command's name."""
-        return [*super().collect_usage_pieces(ctx), "[-- COMMAND [ARG]...]"]
+        return [*super().collect_usage_pieces(ctx), "-- COMMAND [ARG]..."]
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the arguments before `--`."""
@@ -124,8 +124,6 @@ class WrapperCommand(LeafCommand):
         end = args.index("--")
         rest = super().parse_args(ctx, args[:end])
         ctx.params["command"] = args[end + 1 :]
-        if not (ctx.params["command"] or ctx.resilient_parsing):
-            ctx.fail('give a command after "--"')
         return rest
 
 

@@ -1,4 +1,4 @@
-"""`claim MACHINE -- COMMAND`: keeps machines on while a command runs. Stdin and stdout belong to that command."""
+"""`run MACHINE -- COMMAND`: keeps machines on while a command runs. Stdin and stdout belong to that command."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import typer
 
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.freezes import frozen_pool_warning
-from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.claim.sources import SCRIPT
 from homelab_autoscaler.cli import child_process
 from homelab_autoscaler.cli.connection import is_temporary
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.cluster import Cluster
 
 CHECK_INTERVAL: Final = 5.0
-"""Seconds between the checks of a claim while the command runs."""
+"""Seconds between the checks of a request while the command runs."""
 
 
-class ScriptClaim:
+class HeldMachine:
     """A command's request for one machine."""
 
     def __init__(self, cluster: Cluster, slot: Node) -> None:
@@ -46,7 +46,7 @@ class ScriptClaim:
         """Create or renew the request. Return what the command is waiting for, or None if the machine is ready.
 
         Raises:
-            ActionError: The machine cannot be claimed.
+            ActionError: The machine cannot be powered on.
             CommandError: Its boot has failed.
             ApiError: A request failed.
         """
@@ -68,9 +68,9 @@ class ScriptClaim:
         self._failures = self._failures + 1 if problem else 0
         with suppress(OSError):  # The command may outlive its terminal.
             if self._failures > 1 and not had_warned:
-                warn(f"cannot extend the claim of {name}: {problem}. The command continues, but {name} may power off.")
+                warn(f"cannot keep {name} on: {problem}. The command continues, but {name} may power off.")
             elif had_warned and not problem:
-                typer.echo(f"{name} is claimed again", err=True)
+                typer.echo(f"{name} is kept on again", err=True)
 
     def finish(self) -> None:
         """End the request. If that fails, it expires."""
@@ -78,13 +78,13 @@ class ScriptClaim:
             self._request.finish()
 
 
-def wait_until_ready(cluster: Cluster, requests: Sequence[ScriptClaim], timeout: float) -> None:
-    """Claim the machines, and keep extending all claims until every machine is ready.
+def wait_until_ready(cluster: Cluster, requests: Sequence[HeldMachine], timeout: float) -> None:
+    """Request the machines, and keep renewing all requests until every machine is ready.
 
     Raises:
-        CommandError: A machine cannot be claimed, its boot failed, or `timeout` seconds have passed.
+        CommandError: A machine cannot be powered on, its boot failed, or `timeout` seconds have passed.
     """
-    started_at, shown = cluster.clock.monotonic(), dict[ScriptClaim, str | None]()
+    started_at, shown = cluster.clock.monotonic(), dict[HeldMachine, str | None]()
     while True:
         for request in requests:
             name, elapsed = request.slot.name, cluster.clock.monotonic() - started_at
@@ -112,7 +112,7 @@ def wait_until_ready(cluster: Cluster, requests: Sequence[ScriptClaim], timeout:
 
 def run(cluster: Cluster, slots: Sequence[Node], command: Sequence[str], timeout: float) -> int:
     """Wake the machines, keep them on while the command runs, and return its exit code."""
-    requests, finished = [ScriptClaim(cluster, slot) for slot in slots], StopSignal()
+    requests, finished = [HeldMachine(cluster, slot) for slot in slots], StopSignal()
 
     def extend_until_finished() -> None:
         while not cluster.clock.sleep(CHECK_INTERVAL, finished):
@@ -122,7 +122,7 @@ def run(cluster: Cluster, slots: Sequence[Node], command: Sequence[str], timeout
     try:
         wait_until_ready(cluster, requests, timeout)
         # A daemon thread, so that a request that hangs does not delay the exit.
-        threading.Thread(target=extend_until_finished, name="extend-claims", daemon=True).start()
+        threading.Thread(target=extend_until_finished, name="renew-requests", daemon=True).start()
         return child_process.run(command)
     finally:
         finished.set()

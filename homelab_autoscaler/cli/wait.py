@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeVar
 import typer
 
 from homelab_api.conditions import find_condition
-from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, SlotCondition, SlotPhase
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.claim.wording import is_failure
@@ -16,11 +16,9 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.program import for_terminal
 from homelab_autoscaler.cli.settings_flags import parse_seconds
-from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.views.machine import find_machine
-from homelab_autoscaler.views.slot_summary import summarize_slot
+from homelab_autoscaler.views.slot_summary import reported_reason
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 if TYPE_CHECKING:
@@ -33,13 +31,13 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 T = TypeVar("T", bound="KubeObject")
-_DEFAULT_TIMEOUT: Final = "15m"
+DEFAULT_TIMEOUT: Final = "15m"
 """Longer than the default boot deadline, so that a failed boot is reported with its reason."""
 POLL_INTERVAL: Final = 1.0
 
 TimeoutOption = Annotated[
     str | None,
-    typer.Option(metavar="DURATION", help="How long to wait. Implies --wait.", show_default=_DEFAULT_TIMEOUT),
+    typer.Option(metavar="DURATION", help="How long to wait. Implies --wait.", show_default=DEFAULT_TIMEOUT),
 ]
 
 
@@ -83,8 +81,8 @@ def machine_goal(slot: Node, state: str, is_reached: Callable[[MachineObjects], 
             raise CommandError("the machine was deleted")
         if is_reached(machine):
             return None
-        summary = summarize_slot(machine, SlotSchedules(ScheduleStateCache()))
-        return f"{summary.status}: {summary.reason}" if summary.status else summary.reason
+        status, reason = machine.slot.status.display_status, reported_reason(machine.slot)
+        return f"{status}: {reason}" if status else reason
 
     return Goal(slot, state, progress)
 
@@ -98,16 +96,17 @@ def ready_goal(cluster: Cluster, slot: Node) -> Goal:
         explain = f"Run `{cluster.command('explain', slot.name)}` for details."
         if last and last.uid != (earlier and earlier.uid) and is_failure(last.phase, last.reason):
             message = next((other.status.message for other in machine.claims if other.uid == last.uid), "")
-            raise CommandError(f"its claim failed ({last.reason}): {message.rstrip('.')}. {explain}")
+            raise CommandError(f"its boot failed ({last.reason}): {message.rstrip('.')}. {explain}")
         if invalid := find_condition(status.conditions, SlotCondition.INVALID_SLOT):
             raise CommandError(f"{invalid.message.rstrip('.')}. {explain}")
         record = StoredRequests.read(machine.slot)
         if machine.reclaim is not None and not machine.reclaim.deleting:
             raise CommandError("it was reclaimed")
         if not (record.on or record.scripts) or record.off:
-            raise CommandError("it was released, or its claim has expired")
+            raise CommandError("its mode has changed, or its time has ended")
         is_ready = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
-        return is_ready and status.display_status is DisplayStatus.READY
+        usable = find_condition(status.conditions, SlotCondition.USABLE)
+        return is_ready and status.phase is SlotPhase.READY and usable is not None and usable.status == "True"
 
     return machine_goal(slot, "ready", is_reached)
 
@@ -120,16 +119,18 @@ def wait_seconds(timeout: str | None, *, wait: bool) -> float | None:
     """
     if timeout is None and not wait:
         return None
-    seconds = parse_seconds("--timeout", timeout or _DEFAULT_TIMEOUT)
+    seconds = parse_seconds("--timeout", timeout or DEFAULT_TIMEOUT)
     if seconds <= 0:
         raise UsageError(f'--timeout: "{timeout}" must be positive, for example 5m')
     return seconds
 
 
 def apply_to_each(
-    cluster: Cluster, targets: Iterable[T], action: Callable[[T], Goal | None], timeout: float | None
+    cluster: Cluster, targets: Iterable[T], action: Callable[[T], Goal | None], timeout: float | None, undo: str = ""
 ) -> None:
     """Run the action once for each target, then wait for the goals that it returns, unless `timeout` is None.
+
+    `undo` is the command that undoes the action. The user gets it if the wait is interrupted or times out.
 
     Raises:
         CommandError: An action or a goal failed, or the wait timed out. As in kubectl, the other targets are still
@@ -141,13 +142,19 @@ def apply_to_each(
             goals.append(action(target))
         except (ActionError, CommandError) as error:
             failures.append(str(error))
-    if timeout is not None:
-        failures += _wait(cluster, [goal for goal in goals if goal is not None], timeout)
+    if timeout is not None and (awaited := list(filter(None, goals))):
+        names = (goal.target.name for goal in awaited)
+        notice = "The change stays in effect." + (undo and f" To end it, run `{cluster.command(undo, *names)}`.")
+        try:
+            failures += _wait(cluster, awaited, timeout, notice)
+        except KeyboardInterrupt:
+            warn(f"stopped waiting. {notice}")
+            raise
     if failures:
         raise CommandError("\nError: ".join(failures))
 
 
-def _wait(cluster: Cluster, goals: list[Goal], timeout: float) -> list[str]:
+def _wait(cluster: Cluster, goals: list[Goal], timeout: float, notice: str) -> list[str]:
     """Print each change of progress until all goals are reached. Return a message for each goal that was not."""
     started_at = cluster.clock.monotonic()
     pending = dict.fromkeys(range(len(goals)), "")  # The last progress of each goal that is not reached yet.
@@ -176,6 +183,6 @@ def _wait(cluster: Cluster, goals: list[Goal], timeout: float) -> list[str]:
         cluster.clock.sleep(POLL_INTERVAL)
     return failures + [
         f"timed out after {format_age(timeout)} waiting for {goals[index].target.name} to be {goals[index].state} "
-        f"({progress}). The request is still in effect. Run `{cluster.command('status')}` to follow it."
+        f"({progress}). {notice}"
         for index, progress in pending.items()
     ]

@@ -39,6 +39,7 @@ def source_table(
         SourceRow(dependency_requests),
         SourceRow(autoscaler_requests),
         SourceRow(partial(pod_requests, demand.workloads.view)),
+        SourceRow(demand.find_blocked),
         SourceRow(rollout_requests),
         SourceRow(maintenance_requests),
         SourceRow(manual_power_on_requests),

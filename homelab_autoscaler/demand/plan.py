@@ -46,6 +46,7 @@ from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.moved_pods import MovedPods
+from homelab_autoscaler.slot.requests import find_keep_off
 from homelab_autoscaler.slot.shutdown_progress import ShutdownProgress
 from homelab_autoscaler.slot.tolerations import describe_drain_toleration
 
@@ -62,7 +63,7 @@ if TYPE_CHECKING:
 
 _IGNORED: Final = Rejection(RejectionCause.IGNORED, "is in a pool that ignores the pod")
 _LEFT_BEHIND: Final = Rejection(
-    RejectionCause.BACKOFF, "was forced off although this workload tolerates its drain. Run `claim` to wake it"
+    RejectionCause.BACKOFF, "was forced off although this workload tolerates its drain. Set it to on to wake it"
 )
 _TOPOLOGY_RECHECK: Final = timedelta(seconds=20)
 """A change of a running pod usually triggers no plan, but it can lift an anti-affinity or change a spread."""
@@ -220,6 +221,13 @@ class WakePlanner:
         for group in self._pools:
             self._adjust_size(group, needs, plan)
         return plan
+
+    def blocked_pods(self, slot: Node, needs: MachineNeeds) -> list[str]:
+        """Return the pods that cannot have the machine because its mode is *off*, as requesters."""
+        if find_keep_off(slot, self._now) is None:
+            return []
+        pending = filter(self._is_in_scope, self._choice.blocked.get(self._name(slot), ()))
+        return sorted({pod.requester for pod in (*pending, *(need.pod for need in needs.blocking_pods(slot)))})
 
     def explain(self, pod: PodSummary) -> PodVerdict:
         """Return the verdict for one pod. It takes the other pending pods into account."""

@@ -223,7 +223,7 @@ class Usage:
             problem = "was still protected by Longhorn's PodDisruptionBudget"
             fix = "in Longhorn, disable scheduling on this node and evict its replicas"
         reason = f"{problem} in the last drain, so the next attempt is at {format_time(record.retry_at)}"
-        fix += f". Once that is solved, `homelab-autoscaler keep-off {slot.name} --for 10m` powers the machine off"
+        fix += f". Once that is solved, `homelab-autoscaler off {slot.name} --for 10m` powers the machine off"
         return BlockingPod(pod, reason, fix, is_misconfigured=True)
 
     def _releases_before(self, slot: Node) -> list[MovedPods]:

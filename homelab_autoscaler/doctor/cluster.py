@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import binascii
-from datetime import datetime, timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
@@ -22,12 +21,13 @@ from homelab_autoscaler.install.roles import InstallNamespaces
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
 from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.views.operator import MAX_CLOCK_SKEW, have_expired, is_lease_held
 from homelab_autoscaler.views.snapshot import is_unreconciled
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from datetime import datetime
 
-    from homelab_api.core import Lease
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.doctor.state import CrdWithSchemas, DoctorState
 
@@ -38,7 +38,7 @@ _UPGRADE_FIX: Final = (
 _CHECK_PODS_FIX: Final = (
     "Run `kubectl get pods -A -l app.kubernetes.io/name=homelab-autoscaler` and read the pod's logs."
 )
-_MAX_SKEW_SECONDS: Final = 5.0
+_MAX_SKEW_SECONDS: Final = MAX_CLOCK_SKEW.total_seconds()
 _MAX_LISTED_FIELDS: Final = 3
 
 
@@ -105,16 +105,7 @@ def check_operator(state: DoctorState) -> Iterator[Finding]:
 
 def is_operator_down(state: DoctorState) -> bool:
     """Return whether the operator's leader Lease has expired, so that waiting for a probe is pointless."""
-    leases = state.leader_leases or ()
-    return bool(leases) and not any(is_lease_held(lease, state.at) for lease in leases)
-
-
-def is_lease_held(lease: Lease, now: datetime) -> bool:
-    """Return whether the Lease has a holder and has not expired."""
-    if not lease.spec.holder_identity or lease.spec.renew_time is None:
-        return False
-    lease_seconds = lease.spec.lease_duration_seconds or 0
-    return now <= lease.spec.renew_time + timedelta(seconds=lease_seconds + _MAX_SKEW_SECONDS)
+    return have_expired(state.leader_leases or (), state.at)
 
 
 def check_webhook(state: DoctorState) -> Iterator[Finding]:

@@ -40,7 +40,7 @@ def check_wake_on_demand(state: DoctorState) -> Iterator[Finding]:
             if unknown := " and ".join(resource for resource in ("cpu", "memory") if resource not in known):
                 message = f"The machine has an unknown amount of {unknown}, so pods with requests do not wake it."
                 fix = (
-                    f"Set spec.nodeCapacity of the slot, or run `homelab-autoscaler claim {slot.name} --for 15m` once, "
+                    f"Set spec.nodeCapacity of the slot, or run `homelab-autoscaler on {slot.name} --for 15m` once, "
                     "so that the operator remembers its node."
                 )
                 problems.append(check.warning(message, state.name_of(slot), fix=fix))
@@ -56,7 +56,7 @@ def _check_stray_pods(state: DoctorState) -> Iterator[Finding]:
         slot, idle = slots.get((claim.namespace, claim.slot_name)), claim.condition(ClaimCondition.IDLE)
         if slot and idle and claim.wants_machine and claim.status.stray_pod:
             message = f"Only pods that did not wake the machine keep it on. {sentence(sanitize_message(idle.message))}"
-            fix = f"Apply the fix for each pod. To keep the machine on, run `homelab-autoscaler claim {slot.name}`."
+            fix = f"Apply the fix for each pod. To keep the machine on, run `homelab-autoscaler on {slot.name}`."
             if FIX_PREFIX in message:  # Otherwise only Jobs are running.
                 yield DoctorCheck.WAKE_ON_DEMAND.warning(message, state.name_of(slot), fix=fix)
 

@@ -49,7 +49,7 @@ def _check_machine(state: DoctorState, slot: Node) -> Iterator[Finding]:
             f"off: {join_first(volumes, _MAX_LISTED)}."
         )
         fix = (
-            f"Keep the machine on with `homelab-autoscaler claim {slot.name}`, back up the volumes, and run "
+            f"Keep the machine on with `homelab-autoscaler on {slot.name}`, back up the volumes, and run "
             f"`{eviction_command(replicas[0].namespace, name)}`. Release the claim when the replicas have moved. "
             f"Each replica needs its own node that stays on. See {docs_link('guides/storage.md#longhorn')}."
         )

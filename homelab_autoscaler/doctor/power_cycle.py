@@ -61,7 +61,7 @@ def power_cycle_blockers(
     if slot.spec.probe and observation.is_running and not slot.spec.has_shutdown:
         yield "it is on, and its slot has no shutdown. Suspend the machine or shut it down, then test that it wakes"
     if slot.spec.probe and not observation.is_running and has_testable_claim(slot_state):
-        yield f"{observation.unusable_reason}. If it is off, run `homelab-autoscaler unclaim {slot.name}` first"
+        yield f"{observation.unusable_reason}. If it is off, run `homelab-autoscaler auto {slot.name}` first"
     if slot.spec.has_shutdown:
         yield from _power_off_blockers(client, slot)
     ignored_kinds = {ObstacleKind.EXHAUSTED}
@@ -88,7 +88,7 @@ def _power_off_blockers(client: Client, slot: Node) -> Iterator[str]:
         yield "other machines depend on it, so only an activity check allows a power-off. Set spec.activityCheck"
     for name in dependents:
         if slots[name].status.power_state is PowerState.ON:
-            yield f"{name} depends on it and is on. Run `homelab-autoscaler keep-off {name}` first"
+            yield f"{name} depends on it and is on. Run `homelab-autoscaler off {name}` first"
     if slot.spec.probe:
         with suppress(ForbiddenError):  # The operator checks the mounts in any case.
             for pod in MachineNeeds(read_cluster_view(client, slot.namespace), Trigger()).mounts(slot):

@@ -11,7 +11,7 @@ from homelab_api.meta import join_first
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.demand.cluster import ClusterView, key_of
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary
-from homelab_autoscaler.demand.rollout.advice import how_to_claim_pool
+from homelab_autoscaler.demand.rollout.advice import how_to_power_on_pool
 from homelab_autoscaler.demand.rollout.detect import targets_node_while_off
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
 from homelab_autoscaler.doctor.finding import DoctorCheck
@@ -60,7 +60,7 @@ def _check_daemon_sets(state: DoctorState, view: ClusterView, group: Group) -> I
             f"{upgrades}: {join_first(counting, _MAX_LISTED)}."
         )
         fix = (
-            f"Before such an upgrade, run {how_to_claim_pool(view, group, state.at)}. Or narrow "
+            f"Before such an upgrade, run {how_to_power_on_pool(group)}. Or narrow "
             "their tolerations, or set spec.nodeObjects of the Group to Delete if its storage allows that."
         )
         yield _CHECK.warning(message, f"pool/{state.name_of(group)}", fix=fix)

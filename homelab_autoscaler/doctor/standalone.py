@@ -25,8 +25,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.doctor.finding import Finding
     from homelab_autoscaler.doctor.state import DoctorState
 
-_SHOULD_RESPOND: Final = frozenset({DisplayStatus.NOT_READY, DisplayStatus.UNKNOWN, DisplayStatus.KEPT_ON})
-_UP: Final = frozenset({DisplayStatus.KEPT_ON, DisplayStatus.READY, DisplayStatus.RECLAIMED})
+_UP: Final = frozenset({DisplayStatus.ON, DisplayStatus.RECLAIMED})
 _SHORT_OFF_TIME: Final = timedelta(minutes=5)
 """Enough for one probe to wake a machine, and for a later probe to find it running."""
 _SUSPICIOUS_WAKES: Final = 2
@@ -47,7 +46,8 @@ def _check_probe(state: DoctorState, slot: Node) -> Finding:
         return check.passed("The machine responds to its probe.", name)
     if status and status.state is ProbeState.NOT_ALLOWED:
         return check.failed(problem, name, fix="Add the address to the Helm value probes.allowed.")
-    if slot.status.display_status in _SHOULD_RESPOND or any(c.reason == PROBE_FAILED for c in slot.status.conditions):
+    should_respond = slot.status.display_status in {DisplayStatus.ON, DisplayStatus.PROBLEM}
+    if should_respond or any(entry.reason == PROBE_FAILED for entry in slot.status.conditions):
         return check.failed(problem, name, fix="Check the machine, the network and spec.probe of the slot.")
     return check.skipped(f"{problem} This is normal while the machine is off or booting.", name)
 
@@ -55,7 +55,7 @@ def _check_probe(state: DoctorState, slot: Node) -> Finding:
 def check_unwanted_wakes(state: DoctorState) -> Iterator[Finding]:
     """Warn about each machine that the probe itself seems to wake."""
     message = (
-        f"The last {_SUSPICIOUS_WAKES} times that the machine was off, it came up within minutes without a claim. It "
+        f"The last {_SUSPICIOUS_WAKES} times that the machine was off, it came up within minutes by itself. It "
         "probably wakes on any network packet, including the operator's probe."
     )
     fix = (
@@ -68,8 +68,7 @@ def check_unwanted_wakes(state: DoctorState) -> Iterator[Finding]:
 
 
 def _keeps_coming_up(slot: Node, now: datetime) -> bool:
-    # A claim for a running machine is Pending too, but only a startup is Booting.
-    changes = [entry for entry in slot.status.display_status_history if entry.to is not DisplayStatus.PENDING]
+    changes = slot.status.display_status_history  # Only a startup is Starting.
     wakes = [
         after.to in _UP and after.at - before.at <= _SHORT_OFF_TIME
         for before, after in pairwise(changes)

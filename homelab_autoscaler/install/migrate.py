@@ -222,7 +222,7 @@ def _power_state_note(field: str, value: object, name: str) -> str:
     if value in _POWER_ON_VALUES:
         return (
             f"spec.{field} was removed, although it requested the machine. To keep the machine on regardless of "
-            f"Cluster Autoscaler, run `homelab-autoscaler claim {name}`"
+            f"Cluster Autoscaler, run `homelab-autoscaler on {name}`"
         )
     return f"spec.{field} was removed. A machine is off unless a NodeClaim exists for it"
 

@@ -238,6 +238,13 @@ MANAGER_PERMISSIONS: Final = (
     Permission(PermissionScope.CLUSTER, "", "events", ("create",), "events of pending pods"),
 )
 
+PUBLIC_PERMISSIONS: Final = (
+    Permission(
+        PermissionScope.CLUSTER, _COORDINATION, "leases", ("list",), "see whether the operator runs", (LEADER_LEASE,)
+    ),
+)
+"""Granted to all authenticated users. The Lease has only the name of the operator's pod and some times."""
+
 AGENT_PERMISSIONS: Final = (
     Permission(PermissionScope.CLUSTER, "", "nodes", ("get", "patch"), "write reclaim requests to its own node"),
     Permission(PermissionScope.AGENTS, "", "configmaps", ("get", "list", "watch"), "read the programs to watch for"),
@@ -279,9 +286,9 @@ ACTION_READ_PERMISSIONS: Final = (
     ),
 )
 """Needed by a ServiceAccount that runs any action. `policies/action_accounts.py` limits the writes below to fields."""
-CLAIM_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("patch",), "claim; release"),)
+CLAIM_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("patch",), "on; auto"),)
 KEEP_OFF_PERMISSIONS: Final = (
-    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("keep-off", "patch"), "claim; release; keep off"),
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("keep-off", "patch"), "on; off; auto"),
 )
 RECLAIM_PERMISSIONS: Final = (
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims", ("create", "delete", "reclaim"), "reclaim; return"),

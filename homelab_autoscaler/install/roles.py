@@ -19,6 +19,7 @@ from homelab_autoscaler.install.permissions import (
     HOME_ASSISTANT_POOL_PERMISSIONS,
     KUBECONFIG_PERMISSIONS,
     MANAGER_PERMISSIONS,
+    PUBLIC_PERMISSIONS,
     WEB_ACCOUNT,
     WEB_ACCOUNT_PERMISSIONS,
     WEB_UI_PERMISSIONS,
@@ -147,6 +148,7 @@ def rbac_rules(permissions: Iterable[Permission]) -> list[JsonObject]:
 
 def manager_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     """Return the operator's roles and bindings, except those for the pools' namespace and optional features."""
+    everyone = {"apiGroup": _RBAC_GROUP, "kind": "Group", "name": "system:authenticated"}
     return [
         *_grant_to_manager("manager", _in_scope(PermissionScope.CLUSTER), _CLUSTER_WIDE, namespaces),
         *_grant_to_manager("manager", _in_scope(PermissionScope.MANAGER), namespaces.manager, namespaces),
@@ -154,6 +156,7 @@ def manager_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
             "node-leases", _in_scope(PermissionScope.NODE_LEASES), names.NODE_LEASE_NAMESPACE, namespaces
         ),
         *_grant_to_manager("node-events", _in_scope(PermissionScope.NODE_EVENTS), "default", namespaces),
+        *_role_and_binding(f"{MANAGER}-liveness", PUBLIC_PERMISSIONS, _CLUSTER_WIDE, everyone),
     ]
 
 

@@ -156,7 +156,7 @@ def _start_probe_if_due(
     )
     host = snapshot.related(snapshot.awaited_host) if snapshot.awaited_host else None
     if host is not None and not (host.is_running or snapshot.is_running):
-        message = f"its host {host.slot.name} is off. Run `homelab-autoscaler claim {host.slot.name}` first"
+        message = f"its host {host.slot.name} is off. Run `homelab-autoscaler on {host.slot.name}` first"
         _write_record(deps, slot, replace(started, message=message, outcome=ProbeOutcome.SKIPPED))
     else:
         _start_probe(deps, slot, command, started)

@@ -26,7 +26,7 @@ def boot_failed_condition(snapshot: SlotSnapshot) -> Condition | None:
         return None
     message = (
         f"the machine did not come up for maintenance ({last.reason}, claim {last.name}), so it may also fail when it "
-        f"is needed. Fix the cause, then run `homelab-autoscaler claim {snapshot.slot.name} --for 15m` to test it"
+        f"is needed. Fix the cause, then run `homelab-autoscaler on {snapshot.slot.name} --for 15m` to test it"
     )
     return new_condition(SlotCondition.MAINTENANCE_BOOT_FAILED, True, "BootFailed", message)
 

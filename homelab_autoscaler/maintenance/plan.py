@@ -175,7 +175,7 @@ def _windows(spec: Maintenance) -> Windows:
 def _retry_at(snapshot: SlotSnapshot, spec: Maintenance) -> datetime | None:
     """Return the end of the delay after a boot that failed or was cancelled, or None if there was none.
 
-    The claim of another source counts too, so that a wake neither undoes an `unclaim` nor competes with a retry.
+    The claim of another source counts too, so that a wake neither undoes an `auto` nor competes with a retry.
     """
     last = snapshot.slot.status.last_claim
     if last is None or last.reached_ready or last.finished_at is None or last.finished_at > snapshot.now:

@@ -15,9 +15,9 @@ from prometheus_client.registry import Collector
 
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase, UpsState
-from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 from homelab_autoscaler.lifecycle.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.rules.activity import reported_wait
+from homelab_autoscaler.lifecycle.status.observed_power import KnownPower
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
@@ -139,13 +139,13 @@ def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
     )
     yield _gauge(  # The power state is stored as the reason of the slot's Observed condition.
         "slot_power_state",
-        f"1 for the observed power state of a machine. States: {', '.join(POWER_REASONS.values())}",
+        f"1 for the observed power state of a machine. States: {', '.join(KnownPower)}",
         ("group", "slot", "state"),
         (
             ((*slot_labels, condition.reason), 1)
             for slot_labels, slot in slots
             for condition in slot.status.conditions
-            if condition.type == SlotCondition.OBSERVED and condition.reason in POWER_REASONS.values()
+            if condition.type == SlotCondition.OBSERVED and condition.reason in set(KnownPower)
         ),
     )
     yield _gauge(

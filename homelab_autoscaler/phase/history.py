@@ -31,8 +31,6 @@ if TYPE_CHECKING:
 
 _PHASES_BEFORE_BOOT: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})
 _PHASES_AFTER_BOOT: Final = frozenset({SlotPhase.BOOTING, SlotPhase.READY})
-_NO_SHUTDOWN_BEFORE_OFF: Final = (None, DisplayStatus.PENDING, DisplayStatus.UNMANAGED, DisplayStatus.RECLAIMED)
-"""A slot can go from these display statuses to Off although its machine was off all the time."""
 _FAILED_BOOT_SHUTDOWN_TIME: Final = timedelta(hours=1)
 
 
@@ -96,6 +94,8 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
         "lastTransitionTime": format_time(at),
         "recentTransitions": [transition.to_json() for transition in transitions[-limits.max_transitions :]],
     }
+    if phase is SlotPhase.OFF and status.phase in {*_PHASES_AFTER_BOOT, SlotPhase.DRAINING}:
+        fields["lastShutdownTime"] = format_time(at)
     activations = [activated_at for activated_at in status.recent_activations if activated_at > cutoff]
     if status.phase is None:
         fields["activationsLast24H"] = len(activations)  # Even if it is zero, so that the column is not empty.
@@ -130,22 +130,20 @@ def record_display_status(
     cutoff = at - timedelta(seconds=limits.history_window)
     changes = [*status.display_status_history, DisplayStatusChange(at=at, to=display_status)]
     kept = [change for index, change in enumerate(changes[:-1]) if changes[index + 1].at > cutoff] + changes[-1:]
-    has_shut_down = display_status is DisplayStatus.OFF and status.display_status not in _NO_SHUTDOWN_BEFORE_OFF
     return {
-        **({"lastShutdownTime": format_time(at)} if has_shut_down else {}),
         "displayStatus": display_status.value,
         "displayStatusSince": format_time(at),
-        # A power cycle has more display statuses than phases, so this list is longer than `recentTransitions`.
+        # The status can change without the phase, so this list is longer than `recentTransitions`.
         "displayStatusHistory": [change.to_json() for change in kept[-2 * limits.max_transitions :]],
     }
 
 
-def record_health(status: SlotStatus, display_status: DisplayStatus, power: PowerState) -> JsonObject:
+def record_health(status: SlotStatus, power: PowerState, *, is_power_unknown: bool) -> JsonObject:
     """Return the status patch that records the machine's health. It is empty if the health is unchanged."""
     if power is PowerState.ON:
         health = SlotHealth.HEALTHY
     else:
-        health = SlotHealth.UNKNOWN if display_status is DisplayStatus.UNKNOWN else SlotHealth.OFFLINE
+        health = SlotHealth.UNKNOWN if is_power_unknown else SlotHealth.OFFLINE
     return {} if health is status.health else {"health": health.value}
 
 

@@ -340,7 +340,7 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
     context = DriverContext(secret_dirs, clock, environment.get("JOB_NAME", ""))
     report = partial(_report, context, log, environment.get(ENV_MESSAGE_PATH, ""))
     if not query_only and not environment.get(ENV_UNSUSPEND_TOKEN):
-        text = "this Job was not started by the operator, so no command was sent. Use `homelab-autoscaler claim`"
+        text = "this Job was not started by the operator, so no command was sent. Use `homelab-autoscaler on`"
         return report(ExitCode.SETTING, text)
     try:
         request = PowerRequest.from_json(environment.get(ENV_REQUEST, ""))

@@ -78,6 +78,6 @@ def why_claim_rejected(slot: Node, group: Group | None) -> str:
     if cut is None or not cut.forbids_claims:
         return ""
     return (
-        f'slot "{slot.name}" cannot be claimed: {cut.message}. Try again when the pool has resumed. Run '
+        f"{slot.name} cannot be powered on: {cut.message}. Try again when the pool has resumed. Run "
         f"`homelab-autoscaler explain {slot.name}` for details"
     )

@@ -6,6 +6,7 @@ They are in an annotation, because GitOps tools would revert a field of the spec
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final
 
 from pydantic import ConfigDict, Field
@@ -29,6 +30,14 @@ _MAX_NAME_LENGTH: Final = 100
 """Maximum number of characters of `by` that a message quotes."""
 
 
+class Mode(StrEnum):
+    """What a user has set a machine to."""
+
+    ON = "on"
+    OFF = "off"
+    AUTO = "auto"
+
+
 @dataclass(frozen=True)
 class UserRequest:
     """What a user has asked for."""
@@ -42,9 +51,9 @@ class UserRequest:
         """Return whether the end has passed."""
         return self.until is not None and now >= self.until
 
-    def _describe(self, verb: str, format_end: Callable[[datetime], str]) -> str:
+    def _describe(self, mode: Mode, format_end: Callable[[datetime], str]) -> str:
         name = sanitize_message(self.by, _MAX_NAME_LENGTH) or "a user"
-        return f"{verb} by {name} until {format_end(self.until) if self.until else 'further notice'}"
+        return f"set to {mode} by {name} until {format_end(self.until) if self.until else 'further notice'}"
 
 
 @dataclass(frozen=True)
@@ -55,8 +64,8 @@ class On(UserRequest):
     """`<slot UID>/<claim UID>` of the NodeClaim with which a user has set it. It ends if a user deletes that claim."""
 
     def describe(self, format_end: Callable[[datetime], str] = format_time) -> str:
-        """Return the words after "the machine is", such as `claimed by alice until further notice`."""
-        return self._describe("claimed", format_end)
+        """Return the words after "the machine is", such as `set to on by alice until further notice`."""
+        return self._describe(Mode.ON, format_end)
 
 
 @dataclass(frozen=True)
@@ -66,16 +75,16 @@ class Off(UserRequest):
     set_at: Time | None = None
     """When a user set it. It ends the time for which an earlier boot without a claim keeps the machine on."""
     forced_at: Time | None = None
-    """When a user ran `unclaim --force`. The operator removes it when that boot has ended."""
+    """When a user ran `off --force`. The operator removes it when that boot has ended."""
 
     def describe(self, format_end: Callable[[datetime], str] = format_time) -> str:
-        """Return the words after "the machine is", such as `kept off by alice until 2026-03-04T18:00:00Z`."""
-        return self._describe("kept off", format_end)
+        """Return the words after "the machine is", such as `set to off by alice until 2026-03-04T18:00:00Z`."""
+        return self._describe(Mode.OFF, format_end)
 
 
 @dataclass(frozen=True)
 class StoredRequests(RecordWithDefaults):
-    """The requests that cannot be derived. `claim`, `unclaim` and `keep-off` change them."""
+    """The requests that cannot be derived. `on`, `off`, `auto` and `run` change them."""
 
     # Otherwise a misspelled `until` would mean "without an end".
     __pydantic_config__ = ConfigDict(alias_generator=to_camel, extra="forbid")
@@ -89,7 +98,7 @@ class StoredRequests(RecordWithDefaults):
     off: Off | None = None
     """A user keeps the machine off. This overrules all requests."""
     scripts: Annotated[dict[Name, UserRequest], Field(max_length=MAX_SCRIPTS)] = field(default_factory=dict)
-    """The commands that run with `claim MACHINE -- COMMAND`, by a random ID. Each renews its `until`."""
+    """The commands that run with `run MACHINE -- COMMAND`, by a random ID. Each renews its `until`."""
     adopted: Flag = False
     """The machine was running when its slot was first used."""
     untested: Flag = False
@@ -115,15 +124,17 @@ class StoredRequests(RecordWithDefaults):
         """Whether anything in the record asks for the machine to be on."""
         return bool(self.on or self.scripts or self.adopted or self.untested)
 
-    @property
-    def is_releasable(self) -> bool:
-        """Whether the record has a request that `unclaim` ends."""
-        return bool(self.on or self.adopted or self.untested)
-
     def changes_to(self, slot: Node) -> dict[str, str | None]:
         """Return the annotation change that stores this record, or {} if the slot has an equal one."""
         is_stored = self == StoredRequests.read(slot) and not why_unreadable(slot)
         return {} if is_stored else self.changes(slot, None if self == StoredRequests() else self)
+
+
+def current_mode(slot: Node, now: datetime) -> tuple[Mode, datetime | None]:
+    """Return the machine's mode, and when it returns to auto. *On* counts even while something overrules it."""
+    record = StoredRequests.read(slot)
+    settings = ((Mode.OFF, record.off), (Mode.ON, record.on))
+    return next(((mode, it.until) for mode, it in settings if it and not it.is_over(now)), (Mode.AUTO, None))
 
 
 def find_keep_off(slot: Node, now: datetime) -> Off | None:
@@ -138,16 +149,13 @@ def why_unreadable(slot: Node) -> str:
     if text is None or StoredRequests.parse(text) is not None:
         return ""
     return (
-        f"its annotation {StoredRequests.annotation} is invalid. To replace it, run `homelab-autoscaler claim "
-        f"{slot.name}` or `homelab-autoscaler unclaim {slot.name}`"
+        f"its annotation {StoredRequests.annotation} is invalid. To replace it, run `homelab-autoscaler on "
+        f"{slot.name}` or `homelab-autoscaler auto {slot.name}`"
     )
 
 
 def why_kept_off(slot: Node, now: datetime) -> str:
-    """Return the error for a new claim while the machine is kept off, or "" if it is not."""
+    """Return the error for a new request while the mode is *off*, or ""."""
     if (off := find_keep_off(slot, now)) is None:
         return ""
-    return (
-        f'slot "{slot.name}" cannot be claimed: it is {off.describe()}. To end that, run '
-        f"`homelab-autoscaler keep-off {slot.name} --undo`"
-    )
+    return f"{slot.name} is {off.describe()}. To end that, run `homelab-autoscaler auto {slot.name}`"

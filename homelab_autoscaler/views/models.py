@@ -233,12 +233,14 @@ class MachineReport(JsonView):
     name: str
     group: str
     status: str | None
-    """The display status, such as Ready or ScalingDown."""
+    """The display status, which is Off, Starting, On, Stopping, Reclaimed or Problem."""
     since: datetime | None
     """When the display status last changed."""
     phase: str | None
-    power: str | None
-    """The power state, as the `status` command shows it."""
+    mode: str
+    """What a user has set the machine to: on, off or auto."""
+    mode_until: datetime | None
+    """When the mode returns to auto. Null if it has no end."""
     message: str
     """Why the machine has this status, or what it is waiting for."""
     on: bool | None

@@ -1,8 +1,8 @@
-"""Describes what happens to a machine when its claim ends, in the same words for all views and actions."""
+"""Describes what happens to a machine when its last request ends, in the same words for all views and actions."""
 
 from __future__ import annotations
 
-from homelab_api.v2alpha1 import DisplayStatus, Node
+from homelab_api.v2alpha1 import DisplayStatus, Node, PowerState, SlotPhase
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.depends_on import HostRecord
 
@@ -15,11 +15,11 @@ def is_wake_only(slot: Node) -> bool:
 def why_stays_on(slot: Node, *, by_user: bool = True) -> str:
     """Return why no power-off follows a claim, or "". `by_user` is false for an expiry or a schedule."""
     if is_wake_only(slot):
-        return "its slot has no shutdown"
+        return "it has no shutdown"
     if _is_host(slot) and slot.spec.activity_check is None:
         return "it is a host without an activity check"
     has_no_check = slot.spec.probe is not None and slot.spec.activity_check is None
-    return "its slot has no activity check" if has_no_check and not by_user else ""
+    return "it has no activity check" if has_no_check and not by_user else ""
 
 
 def describe_power_off(slot: Node, *, force: bool = False, by_user: bool = True) -> str:
@@ -32,10 +32,10 @@ def describe_power_off(slot: Node, *, force: bool = False, by_user: bool = True)
 def power_off_caveat(slot: Node, *, force: bool = False) -> str:
     """Return the words to append to a message that announces a power-off, or "" if the machine will get one."""
     has_owner, probe = Boot.read(slot).has_owner, slot.status.probe
-    may_be_missing = slot.status.display_status in {DisplayStatus.BOOTING, DisplayStatus.NOT_READY}
-    if has_owner and may_be_missing:
+    is_unresponsive = slot.status.power_state is PowerState.OFF and slot.status.phase is not SlotPhase.OFF
+    if has_owner and is_unresponsive:
         return " only if its kubelet is running, because it has an owner"
-    if probe and not probe.state.is_up and slot.status.display_status is DisplayStatus.NOT_READY:
+    if probe and not probe.state.is_up and slot.status.display_status is DisplayStatus.PROBLEM:
         return " only if it responds to its probe again"
     if slot.spec.activity_check and force:
         return " when no guest runs on it" if _is_host(slot) or slot.spec.probe else ""

@@ -17,7 +17,6 @@ from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle.observation.slot_objects import effective_schedule
-from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.startup.monitor import fails_at
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
@@ -49,7 +48,7 @@ def machine_report(
     slot = machine.slot
     claim = machine.claim
     slot_schedules = SlotSchedules(schedule_cache)
-    summary = summarize_slot(machine, slot_schedules, settings)
+    summary = summarize_slot(machine, settings)
     schedule = effective_schedule(machine.schedules)
     claim_conditions = claim.status.conditions if claim else ()
     blockers = blocking_conditions(slot, SlotCondition, [*claim_conditions, *slot.status.conditions])
@@ -64,7 +63,8 @@ def machine_report(
         status=summary.status or None,
         phase=summary.phase or None,
         since=summary.since,
-        power=None if summary.power in {"", wording.KnownPower.UNKNOWN} else summary.power,
+        mode=summary.mode,
+        mode_until=summary.mode_until,
         message=summary.reason,
         on=_is_on(machine, uncertain=bool(blocker_types & _UNCERTAIN_POWER_CONDITIONS)),
         claimed=(claim is not None and claim.wants_machine) if machine.has_read(NodeClaim) else None,

@@ -5,21 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.meta import format_time
+from homelab_autoscaler.lifecycle.status.display_status import describe_request
 from homelab_autoscaler.views.models import Line, RequestReport
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from datetime import datetime
-
-    from homelab_api.v2alpha1 import Node, RequestStatus
-
-
-def describe_request(request: RequestStatus, format_end: Callable[[datetime], str]) -> str:
-    """Return who requests the machine and until when, such as `a user (alice), until Wed 04 Mar 18:00 CET`."""
-    end = f"until {format_end(request.until)}" if request.until else request.end
-    overruled = f" (overruled: {request.overruled_by})" if request.overruled_by else ""
-    return sanitize_message(f"{request.requester}, {end}{overruled}")
+    from homelab_api.v2alpha1 import Node
 
 
 def request_reports(slot: Node) -> tuple[RequestReport, ...]:
@@ -31,7 +21,9 @@ def request_reports(slot: Node) -> tuple[RequestReport, ...]:
             until=request.until,
             wakes=request.wakes,
             overruled_by=sanitize_message(request.overruled_by) or None,
-            text=describe_request(request, format_time) + ("" if request.wakes else " (does not power the machine on)"),
+            text=describe_request(request)
+            + (request.overruled_by and f" (overruled: {sanitize_message(request.overruled_by)})")
+            + ("" if request.wakes else " (does not power the machine on)"),
         )
         for request in slot.status.requests
     )

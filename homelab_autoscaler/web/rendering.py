@@ -18,7 +18,7 @@ from markupsafe import Markup
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus
 from homelab_autoscaler.claim.wording import describe_reason, describe_state
-from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
+from homelab_autoscaler.lifecycle.status.observed_power import KnownPower
 from homelab_autoscaler.views.history import DAY
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.views.times import format_time_span

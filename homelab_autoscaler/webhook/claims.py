@@ -100,7 +100,7 @@ class ClaimValidator:
             yield FieldCause(
                 "spec.slotRef",
                 f'Forbidden: slot "{slot.name}" already has an active NodeClaim. A slot can have only one. To add '
-                f"your request to that claim, run `homelab-autoscaler claim {slot.name}`",
+                f"your request to that claim, run `homelab-autoscaler on {slot.name}`",
                 "FieldValueForbidden",
             )
 

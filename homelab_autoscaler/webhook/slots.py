@@ -140,7 +140,7 @@ class SlotValidator:
             if claim.active:
                 text = (
                     f"Forbidden: cannot be changed while the slot has an active NodeClaim. Run `homelab-autoscaler "
-                    f"keep-off {slot.name} --wait` first"
+                    f"off {slot.name} --wait` first"
                 )
                 yield FieldCause(_NODE_NAME_PATH, text, "FieldValueForbidden")
                 return
@@ -263,7 +263,7 @@ def _requests_errors(slot: Node | None) -> list[FieldError]:
     if slot is None or not why_unreadable(slot):
         return []
     key = StoredRequests.annotation
-    fix = """use the commands `claim` and `keep-off`, or a value such as {"off":{"until":"2030-01-31T18:00:00Z"}}"""
+    fix = """use the commands `on` and `off`, or a value such as {"off":{"until":"2030-01-31T18:00:00Z"}}"""
     return [FieldError(f"metadata.annotations[{key}]", slot.metadata.annotations[key], fix, Blocks.NOTHING)]
 
 

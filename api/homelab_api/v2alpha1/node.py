@@ -316,7 +316,7 @@ class SlotStatus(KubeModel):
     """Observed state of a slot. Only `probe` chooses an operation. A test lists the readers of `lastClaim`."""
 
     display_status: DisplayStatus | None = None
-    """What is happening to the machine, as shown in the STATUS column. Informational only."""
+    """What is happening to the machine, as shown in the STATUS column. The Ready condition has the reason."""
     display_status_since: Time | None = None
     """When `displayStatus` last changed."""
     display_status_history: Annotated[list[DisplayStatusChange], ListType("atomic"), Bounds(max_items=1024)] = Field(
@@ -326,13 +326,13 @@ class SlotStatus(KubeModel):
     power_state: PowerState | None = None
     """`on` if the node is Ready or the probe succeeds, otherwise `off`. The Observed condition has details."""
     health: SlotHealth | None = None
-    """`healthy` if the node is Ready, `unknown` if `displayStatus` is Unknown, otherwise `offline`."""
+    """`healthy` if the node is Ready, `unknown` with the condition PowerUnknown, otherwise `offline`."""
     last_startup_time: Time | None = None
     """When the machine last became ready after a startup."""
     last_shutdown_time: Time | None = None
-    """When the machine was last confirmed to be off after it had been on."""
+    """When the phase last became `off` after the machine had been powered on."""
     phase: SlotPhase | None = None
-    """Lifecycle phase of the slot. `displayStatus` is more precise."""
+    """Lifecycle phase of the slot. Users see `displayStatus` instead."""
     claim: Name = ""
     """Name of the active claim, if any."""
     requests: RequestList = Field(default_factory=list)

@@ -5792,22 +5792,16 @@ spec:
               `lastClaim`.
             properties:
               displayStatus:
-                description: What is happening to the machine, as shown in the STATUS column. Informational only.
+                description: What is happening to the machine, as shown in the STATUS column. The Ready condition
+                  has the reason.
                 type: string
                 enum:
                 - 'Off'
-                - Pending
-                - Booting
-                - Ready
-                - Cordoned
-                - NotReady
-                - ScalingDown
-                - Draining
-                - PoweringOff
-                - KeptOn
+                - Starting
+                - 'On'
+                - Stopping
                 - Reclaimed
-                - Unmanaged
-                - Unknown
+                - Problem
               displayStatusSince:
                 description: When `displayStatus` last changed.
                 type: string
@@ -5830,18 +5824,11 @@ spec:
                       type: string
                       enum:
                       - 'Off'
-                      - Pending
-                      - Booting
-                      - Ready
-                      - Cordoned
-                      - NotReady
-                      - ScalingDown
-                      - Draining
-                      - PoweringOff
-                      - KeptOn
+                      - Starting
+                      - 'On'
+                      - Stopping
                       - Reclaimed
-                      - Unmanaged
-                      - Unknown
+                      - Problem
                   required:
                   - at
                   - to
@@ -5855,7 +5842,7 @@ spec:
                 - 'on'
                 - 'off'
               health:
-                description: '`healthy` if the node is Ready, `unknown` if `displayStatus` is Unknown, otherwise
+                description: '`healthy` if the node is Ready, `unknown` with the condition PowerUnknown, otherwise
                   `offline`.'
                 type: string
                 enum:
@@ -5868,12 +5855,12 @@ spec:
                 format: date-time
                 maxLength: 64
               lastShutdownTime:
-                description: When the machine was last confirmed to be off after it had been on.
+                description: When the phase last became `off` after the machine had been powered on.
                 type: string
                 format: date-time
                 maxLength: 64
               phase:
-                description: Lifecycle phase of the slot. `displayStatus` is more precise.
+                description: Lifecycle phase of the slot. Users see `displayStatus` instead.
                 type: string
                 enum:
                 - 'off'

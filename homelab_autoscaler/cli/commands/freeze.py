@@ -89,7 +89,7 @@ def freeze(
                 warn(_describe_running_jobs(group, read_pool_snapshot(cluster.client, group.namespace)))
             return Goal(group, "frozen", partial(_freeze_progress, group))
 
-        apply_to_each(cluster, groups, freeze_pool, seconds)
+        apply_to_each(cluster, groups, freeze_pool, seconds, undo="unfreeze")
 
 
 def _freeze_progress(group: Group, snapshot: PoolSnapshot) -> str | None:

@@ -44,7 +44,7 @@ app = App()
 def power() -> None:
     """Check and test the power control of machines.
 
-    To power a machine on or off, use `claim`, `unclaim` and `keep-off`.
+    To power a machine on or off, use `on`, `off` and `auto`.
 
     Examples:
         # Check the Secrets and logins of all machines

@@ -97,7 +97,7 @@ def reclaim(
                 return None
             return machine_goal(target, "reclaimed", partial(_is_emptied, cluster))
 
-        apply_to_each(cluster, targets, reclaim_target, seconds)
+        apply_to_each(cluster, targets, reclaim_target, seconds, undo="return")
 
 
 def _find_machines(cluster: Cluster, machines: list[str], *, waits: bool) -> list[Node | ScheduledMachine]:
@@ -173,7 +173,7 @@ def return_machine(
 ) -> None:
     """Return reclaimed machines to their pool, and enable the schedules that the reclaim disabled.
 
-    A returned machine stays on for a grace period (10 minutes by default), even without a claim.
+    A returned machine stays on for a grace period (10 minutes by default), even if nothing requests it.
 
     Examples:
         # Return a workstation to its pool

@@ -41,11 +41,13 @@ from homelab_autoscaler.util.local_time import format_local
 from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.demand import describe_unserved_pods, wake_on_demand_report
+from homelab_autoscaler.views.operator import why_operator_stopped
 from homelab_autoscaler.views.snapshot import (
     PoolSnapshot,
     read_pool_snapshot,
     read_remaining_objects,
 )
+from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.views.ups import ups_report
 
 if TYPE_CHECKING:
@@ -81,7 +83,7 @@ def status(
     namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
 ) -> None:
-    """Show the status and power state of each machine, and the reason for them.
+    """Show the status and the mode of each machine, and the reason for the status.
 
     Examples:
         # Show all machines
@@ -119,7 +121,7 @@ def status(
             return overview(snapshot, shown_namespace, wide=output is OutputFormat.WIDE)
 
         if watch:
-            _watch(read, render)
+            _watch(cluster, read, render)
         snapshot = read()
         if data_format:
             print_data(_status_json(snapshot), data_format)
@@ -160,16 +162,19 @@ def _select(snapshot: PoolSnapshot, selected: list[Node | Group]) -> PoolSnapsho
     return replace(snapshot, slots=slots, groups=groups, schedules=schedules)
 
 
-def _watch(read: Callable[[], PoolSnapshot], render: Callable[[PoolSnapshot], RenderableType]) -> None:
+def _watch(
+    cluster: Cluster, read: Callable[[], PoolSnapshot], render: Callable[[PoolSnapshot], RenderableType]
+) -> None:
     """Update the output until Ctrl-C. Without a terminal, print it again after each change."""
     with Live(auto_refresh=False) as live:
         shown = None
         while True:
-            snapshot = read()
+            snapshot, warning = read(), why_operator_stopped(cluster.client, cluster.clock)
+            output = Stack(*([Text(for_terminal(sentence(warning)), "bold red")] if warning else ()), render(snapshot))
             if live.console.is_terminal:
-                live.update(render(snapshot), refresh=True)
-            elif (current := _status_json(snapshot)) != shown:
-                print_table(render(snapshot))
+                live.update(output, refresh=True)
+            elif (current := (_status_json(snapshot), warning)) != shown:
+                print_table(output)
                 shown = current
             time.sleep(_WATCH_INTERVAL)
 
@@ -222,7 +227,7 @@ def _describe_counts(group: Group) -> str:
     counts = group.status
     if counts.health is None:
         return "not reconciled yet"
-    return f"{counts.on or 0} of {counts.slots or 0} machines on, {counts.target or 0} requested, {counts.health}"
+    return f"{counts.on or 0} of {counts.slots or 0} machines on, {counts.target or 0} requested"
 
 
 def _freeze_note(group: Group, now: datetime) -> str:
@@ -259,7 +264,8 @@ def _status_json(snapshot: PoolSnapshot) -> JsonObject:
             "node": slot.spec.kubernetes_node_name or None,
             "status": summary.status or None,
             "phase": summary.phase or None,
-            "power": summary.power or None,
+            "mode": summary.mode.value,
+            "modeUntil": summary.mode_until and format_time(summary.mode_until),
             "claim": summary.claim or None,
             "requester": summary.requester or None,
             "since": format_time(summary.since) if summary.since else None,

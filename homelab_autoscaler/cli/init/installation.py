@@ -12,7 +12,6 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.addresses import CHART, docs_link
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
-from homelab_autoscaler.doctor.cluster import is_lease_held
 from homelab_autoscaler.doctor.state import find_chart_autoscaler
 from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import LEADER_LEASE
@@ -28,6 +27,7 @@ from homelab_autoscaler.runtime import (
     get_or_none,
 )
 from homelab_autoscaler.util.sorting import natural_key
+from homelab_autoscaler.views.operator import is_lease_held
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator

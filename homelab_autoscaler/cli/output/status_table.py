@@ -13,7 +13,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import DisplayStatus, Reason, SlotCondition
 from homelab_api.v2alpha1.probe import ProbeState
 from homelab_autoscaler.cli.program import for_terminal
-from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.status import observed_power
 from homelab_autoscaler.phase.observation import observe
 from homelab_autoscaler.slot.boot_record import has_orphaned_shutdown, needs_shutdown, stored_boot
 from homelab_autoscaler.util.local_time import format_local
@@ -35,23 +35,12 @@ if TYPE_CHECKING:
 
 STATUS_STYLES: Final[dict[str, str]] = {
     DisplayStatus.OFF: "dim",
-    DisplayStatus.PENDING: "yellow",
-    DisplayStatus.BOOTING: "bright_yellow",
-    DisplayStatus.READY: "bold green",
-    DisplayStatus.CORDONED: "yellow",
-    DisplayStatus.NOT_READY: "red",
-    DisplayStatus.SCALING_DOWN: "magenta",
-    DisplayStatus.DRAINING: "magenta",
-    DisplayStatus.POWERING_OFF: "magenta",
-    DisplayStatus.KEPT_ON: "cyan",
+    DisplayStatus.STARTING: "bright_yellow",
+    DisplayStatus.ON: "bold green",
+    DisplayStatus.STOPPING: "magenta",
     DisplayStatus.RECLAIMED: "bold blue",
-    DisplayStatus.UNMANAGED: "red",
-    DisplayStatus.UNKNOWN: "red",
+    DisplayStatus.PROBLEM: "red",
 }
-_POWER_LABELS: Final = {str(power): reason for power, reason in wording.POWER_REASONS.items()} | {
-    str(wording.KnownPower.NO_NODE): "NotInCluster"
-}
-"""Single words, so that the table works with awk."""
 
 
 def machine_rows(snapshot: PoolSnapshot) -> list[tuple[Node, SlotSummary]]:
@@ -67,7 +56,7 @@ def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bo
         "NAMESPACE": with_namespace,
         "NAME": True,
         "STATUS": True,
-        "POWER": True,
+        "MODE": True,
         "POOL": wide or has_several_pools,
         "CLAIM": wide,
         "NODE": wide,
@@ -82,7 +71,7 @@ def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bo
             "NAMESPACE": slot.namespace,
             "NAME": slot.name,
             "STATUS": summary.status,
-            "POWER": _POWER_LABELS.get(summary.power),
+            "MODE": summary.mode,
             "POOL": slot.group,
             "CLAIM": f"{summary.claim} (released)" if summary.claim_deleting else summary.claim,
             "NODE": slot.spec.kubernetes_node_name,
@@ -224,11 +213,11 @@ def _reason_may_be_on(machine: MachineObjects, node: CoreNode | None) -> str:
 
 
 def _describe_running_node(node: CoreNode | None) -> str:
-    power = wording.power_from_node(node, powered_off=False)
+    power = observed_power.power_from_node(node, powered_off=False)
     return (
         "its node is Ready"
-        if power is wording.KnownPower.ON
-        else f"its node cannot accept pods: {wording.describe_not_ready(node)}"
+        if power is observed_power.KnownPower.ON
+        else f"its node cannot accept pods: {observed_power.describe_not_ready(node)}"
     )
 
 
@@ -240,7 +229,7 @@ def _orphaned_nodes(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
         if names.LABEL_NODE not in node.metadata.labels or node.name in referenced:
             continue
         former_slot = node.metadata.labels[names.LABEL_NODE]
-        if wording.kubelet_reports_status(node):
+        if observed_power.kubelet_reports_status(node):
             power = ON
             evidence = _describe_running_node(node)
         else:

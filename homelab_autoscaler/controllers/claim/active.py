@@ -143,7 +143,7 @@ def _find_exceeded_startup_limit(
     if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:
         message = (
             f"{deps.settings.max_attempts} boots of machine {claim.slot_name} failed in a row. Fix the cause, then run "
-            f"`homelab-autoscaler claim {claim.slot_name}` to try again"
+            f"`homelab-autoscaler on {claim.slot_name}` to try again"
         )
         return Failure(Reason.ATTEMPT_LIMIT_EXCEEDED, message)
     boot_deadline = earlier_boot_deadline(snapshot, deps.settings) if snapshot.power is PowerState.OFF else None

@@ -18,12 +18,12 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimCondition, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window, heartbeat_lost_at
-from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.rules.mass_failure import (
     detect_mass_failure,
 )
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
+from homelab_autoscaler.lifecycle.status import observed_power
 from homelab_autoscaler.maintenance.plan import upgrade_wait_end
 
 if TYPE_CHECKING:
@@ -45,7 +45,9 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
         return None  # The machine is healthy, and there is no stored loss to clear.
     if (is_lost := snapshot.heartbeat_lost) is not None and is_lost != bool(heartbeat_lost_at(claim)):
         reason = ("NoHeartbeat" if snapshot.node_name else PROBE_FAILED) if is_lost else "HeartbeatResumed"
-        observed = new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, is_lost, reason, wording.describe_power(snapshot))
+        observed = new_condition(
+            ClaimCondition.MACHINE_OBSERVED_OFF, is_lost, reason, observed_power.describe_power(snapshot)
+        )
         claim = deps.claim_status.set_conditions(claim, observed)
     # Leases are not watched, so no event reports that renewals stop or resume. Poll while the Node is not Ready.
     next_poll = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)

@@ -32,11 +32,18 @@ class PodRequests:
     Attributes:
         workloads: The cached pods and volumes.
         mounts: The mounts of standalone machines.
+        blocked: By the UID of a slot whose mode is *off*, the pods that need it. The wake controller sets this.
     """
 
     def __init__(self, workloads: Workloads, trigger: Trigger) -> None:
         self.workloads, self.mounts = workloads, WatchedMounts(workloads)
+        self.blocked: dict[str, list[str]] = {}
         self._trigger = trigger
+
+    def find_blocked(self, inputs: RequestInput) -> Iterator[MachineRequest]:
+        """Yield the requests of pods that *off* overrules. They never count, and only the status shows them."""
+        pods = self.blocked.get(inputs.snapshot.slot.uid, ()) if inputs.snapshot.keep_off else ()
+        return (MachineRequest(WAKE_ON_DEMAND, pod) for pod in pods)
 
     def __call__(self, inputs: RequestInput) -> Iterator[MachineRequest]:
         """Keep a machine that is on, or has a claim, for the pods that need it and for the pool's `minSize`."""

@@ -25,7 +25,7 @@ from homelab_autoscaler.demand.backoff import template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
 from homelab_autoscaler.demand.idle import ENDED
 from homelab_autoscaler.demand.idle_claims import is_for_pods
-from homelab_autoscaler.demand.machine_needs import MachineNeeds, may_need_machine, named_slots
+from homelab_autoscaler.demand.machine_needs import may_need_machine, named_slots
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, describe_deferred
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle.api_errors import report_on
@@ -83,7 +83,7 @@ class WakeReconciler:
         self, deps: ControllerDependencies, pods: PodRequests, enqueue_slot: Callable[[Request], None]
     ) -> None:
         self._deps = deps
-        self._mounts, self._workloads = pods.mounts, pods.workloads
+        self._pods, self._mounts, self._workloads = pods, pods.mounts, pods.workloads
         self._enqueue_slot = enqueue_slot
         self._kinds: set[type[KubeObject]] = set()
         """The kinds in the last view. Empty if there was none."""
@@ -117,7 +117,7 @@ class WakeReconciler:
         self._has_standalone_slots = any(map(_needs_workloads, deps.cached.slots.list()))
         if not (self._has_standalone_slots or self._is_in_use()):
             self._workloads.stop(_NAME)
-            self._kinds = set()
+            self._kinds, self._pods.blocked = set(), {}
             self._write_status(None, None)
             return Result()
         self._workloads.start(_NAME, with_devices=True)
@@ -129,7 +129,7 @@ class WakeReconciler:
             self._workloads.notify(None)
         planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now(), self._room_waits)
         plan, self._room_waits = planner.plan(), planner.room_waits
-        self._share_needs(view, planner.needs)
+        self._share_needs(view, planner)
         self._store_records(view, planner.records)
         for claim in (*plan.cancels, *plan.abandoned):
             deps.claim_status.set_idle(claim, ENDED)  # The slot controller releases it unless it has another request.
@@ -229,14 +229,17 @@ class WakeReconciler:
         for reason, problems in ((events.NO_MACHINE_TO_WAKE, plan.unmet), (events.UNKNOWN_MACHINE, plan.unknown)):
             yield from (_PodEvent(pod, reason, message, message) for pod, message in problems)
 
-    def _share_needs(self, view: ClusterView, needs: MachineNeeds) -> None:
+    def _share_needs(self, view: ClusterView, planner: WakePlanner) -> None:
         """Let the slot controller claim a running machine for pods, or continue a shutdown that waited for them."""
+        needs, were_blocked = planner.needs, self._pods.blocked
         self._mounts.remember(view, needs)
+        self._pods.blocked = {slot.uid: pods for slot in view.all(Node) if (pods := planner.blocked_pods(slot, needs))}
         old, self._needed = self._needed, {}
         for slot in view.all(Node):
             request = Request(slot.namespace, slot.name)
             state = self._needed[request] = bool(needs.blocking_pods(slot)), bool(needs.mounts(slot))
-            if state != old.get(request) and (any(state) or _needs_workloads(slot)):
+            has_changed = state != old.get(request) and (any(state) or _needs_workloads(slot))
+            if has_changed or were_blocked.get(slot.uid) != self._pods.blocked.get(slot.uid):
                 self._enqueue_slot(request)
 
     def _write_status(self, condition: Condition | None, unserved_pods: list[str] | None) -> None:

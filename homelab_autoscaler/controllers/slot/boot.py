@@ -47,7 +47,7 @@ def _store(deps: ControllerDependencies, snapshot: SlotSnapshot, records: Record
     was_started = was_shut_down or any(claim.status.started_at for claim in snapshot.claims)
     for record, is_expected in ((Boot, was_started), (PowerOffCommand, was_shut_down)):
         if (is_expected or record.annotation in stored) and record.parse(stored.get(record.annotation, "")) is None:
-            fix = f"homelab-autoscaler {'return' if snapshot.has_owner else 'keep-off'} {slot.name}"
+            fix = f"homelab-autoscaler {'return' if snapshot.has_owner else 'off'} {slot.name}"
             message = (
                 f"annotation {record.annotation} was missing or invalid, so it was replaced with a safe value. If the "
                 f"machine now stays on without need, run `{fix}`"

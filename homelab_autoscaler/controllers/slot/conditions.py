@@ -18,7 +18,7 @@ from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import describe_requester, is_background
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.observation.identity import WRONG_MACHINE_HINT
-from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.status import observed_power
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.slot.device_conflicts import creation_order, find_lost_device
 from homelab_autoscaler.slot.taint_conflicts import conflicting_taints
@@ -167,32 +167,32 @@ def exhausted_condition(snapshot: SlotSnapshot, settings: Settings) -> Condition
         True,
         "BootsFailed",
         f"{last_claim.attempt} boots failed in a row, most recently with {last_claim.reason}. {retry_hint}To try "
-        f"again now, fix the cause and run `homelab-autoscaler claim {snapshot.slot.name}`",
+        f"again now, fix the cause and run `homelab-autoscaler on {snapshot.slot.name}`",
     )
 
 
 def node_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     """Return the Observed and Usable conditions, which describe the slot's Kubernetes node."""
-    known_power, message = wording.power_from_snapshot(snapshot), wording.describe_power(snapshot)
+    known_power, message = observed_power.power_from_snapshot(snapshot), observed_power.describe_power(snapshot)
     if (probe := snapshot.slot.status.probe) is not None:
         return [
-            new_condition(SlotCondition.OBSERVED, snapshot.is_running, wording.POWER_REASONS[known_power], message),
+            new_condition(SlotCondition.OBSERVED, snapshot.is_running, known_power, message),
             new_condition(SlotCondition.USABLE, snapshot.is_usable, probe.state, snapshot.unusable_reason or ""),
         ]
     observed = _with_stable_message(
         snapshot,
-        new_condition(SlotCondition.OBSERVED, snapshot.node is not None, wording.POWER_REASONS[known_power], message),
+        new_condition(SlotCondition.OBSERVED, snapshot.node is not None, known_power, message),
     )
     if snapshot.unusable_reason is None:
         usable = new_condition(SlotCondition.USABLE, True, "NodeUsable", "")
     elif snapshot.node is not None and (deletion_message := describe_deletion(snapshot.node)) is not None:
         usable = new_condition(SlotCondition.USABLE, False, "NodeBeingDeleted", deletion_message)
-    elif known_power is wording.KnownPower.ON:
+    elif known_power is observed_power.KnownPower.ON:
         usable = new_condition(SlotCondition.USABLE, False, "NodeUnusable", snapshot.unusable_reason)
-    elif known_power is wording.KnownPower.NOT_READY:
+    elif known_power is observed_power.KnownPower.NOT_READY:
         usable = new_condition(SlotCondition.USABLE, False, "NodeUnusable", message)
     else:
-        usable = new_condition(SlotCondition.USABLE, False, wording.POWER_REASONS[known_power], message)
+        usable = new_condition(SlotCondition.USABLE, False, known_power, message)
     return [observed, _with_stable_message(snapshot, usable)]
 
 
@@ -246,7 +246,7 @@ def _with_stable_message(snapshot: SlotSnapshot, change: Condition) -> Condition
     existing = find_condition(snapshot.slot.status.conditions, change.type)
     if existing is None:
         return change
-    return change.model_copy(update={"message": wording.stable_message(change.message, existing.message)})
+    return change.model_copy(update={"message": observed_power.stable_message(change.message, existing.message)})
 
 
 def orphaned_shutdown_condition(snapshot: SlotSnapshot) -> Condition | None:

@@ -47,7 +47,8 @@ class Choice:
         wake: The machines to wake, the most urgent first, each with its pods. The first pod is the one to name.
         placed: The machine of each pod that has one, including the machines that were already requested.
         unplaced: For each other pod, a message that says why no machine can take it.
-        blockers: For each of those pods, the part of the message whose change is worth a new event.
+        blocked: For each machine that is blocked, those of the pods that would fit on it.
+        blockers: For each unplaced pod, the part of the message whose change is worth a new event.
         pinned: For each pod that is tied to one machine, that machine.
         rejected: For the explained pod, why it is not placed on each other machine.
         depends_on_other_pods: Whether an unplaced pod may get a machine when another pod starts or ends.
@@ -56,6 +57,7 @@ class Choice:
     wake: dict[str, list[PodSummary]] = field(default_factory=dict)
     placed: dict[str, str] = field(default_factory=dict)
     unplaced: dict[str, str] = field(default_factory=dict)
+    blocked: dict[str, list[PodSummary]] = field(default_factory=dict)
     blockers: dict[str, str] = field(default_factory=dict)
     pinned: dict[str, str] = field(default_factory=dict)
     rejected: dict[str, Rejection] = field(default_factory=dict)
@@ -133,8 +135,12 @@ def _choose(
             choice.rejected = {m.name: _why_not(entry, item, m, packing) for m in by_size if m is not machine}
         if machine is None:
             allowed = [other for other in by_size if _is_allowed(entry.pod, other)]
-            blocked = (f"{m.name} {m.obstacle.message}" for m in allowed if m.obstacle and _is_blocked(entry, m))
-            choice.blockers[key] = "; ".join(list(blocked)[:_MAX_LISTED_MACHINES])
+            blocked = {
+                m.name: f"{m.name} {m.obstacle.message}" for m in allowed if m.obstacle and _is_blocked(entry, m)
+            }
+            for name in blocked:
+                choice.blocked.setdefault(name, []).append(entry.pod)
+            choice.blockers[key] = "; ".join(list(blocked.values())[:_MAX_LISTED_MACHINES])
             choice.unplaced[key] = entry.needs.problem or _why_unplaced(entry, item, allowed, packing)
             choice.depends_on_other_pods |= bool(item.candidates) and item.topology.is_constrained
             continue

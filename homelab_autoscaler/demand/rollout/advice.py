@@ -22,16 +22,14 @@ def how_to_unblock(view: ClusterView, slot: Node, now: datetime) -> str:
     is_pool_blocked = find_power_cut(group) or find_active_freeze(group, now)
     if is_killed or is_pool_blocked or view.availability(slot).reclaimed:
         return f"Run `homelab-autoscaler explain {slot.name}` to see how to make the machine available"
-    effect = ", which ends the keep-off" if find_keep_off(slot, now) else ""
-    return f"To boot it now, run {_claim_command(slot.name)}{effect}"
+    effect = ", which replaces its mode off" if find_keep_off(slot, now) else ""
+    return f"To boot it now, run {_on_command(slot.name)}{effect}"
 
 
-def how_to_claim_pool(view: ClusterView, group: Group, now: datetime) -> str:
-    """Return the commands that power on a whole pool, worded to follow "run"."""
-    kept_off = " ".join(slot.name for slot in view.slots_of(group) if find_keep_off(slot, now))
-    undo = kept_off and f"`homelab-autoscaler keep-off {kept_off} --undo` and "
-    return undo + _claim_command(f"--pool {group.name}")
+def how_to_power_on_pool(group: Group) -> str:
+    """Return the command that powers on a whole pool, worded to follow "run"."""
+    return _on_command(f"--pool {group.name}")
 
 
-def _claim_command(target: str) -> str:
-    return f"`homelab-autoscaler claim {target} --for 30m --wait`"
+def _on_command(target: str) -> str:
+    return f"`homelab-autoscaler on {target} --for 30m --wait`"

@@ -106,12 +106,12 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
             require(
                 f"variables.new == variables.old || !variables.new.matches({escaped_letter!r}) && "
                 f"(variables.isAuthor || variables.new.matches({_SERIALIZED_REQUESTS!r}))",
-                f"you are not allowed to write the annotation {key} in this format. Use `homelab-autoscaler claim`",
+                f"you are not allowed to write the annotation {key} in this format. Use `homelab-autoscaler on`",
             ),
             require(
                 # A new slot is adopted anyway, and may come from a backup.
                 f"oldObject == null || {sets_no('adopted')}",
-                f'only the operator can set "adopted" in the annotation {key}. Use `homelab-autoscaler claim`',
+                f'only the operator can set "adopted" in the annotation {key}. Use `homelab-autoscaler on`',
             ),
             require(
                 f"variables.isAuthor || {sets_no('untested')}",
@@ -125,7 +125,7 @@ def _requests_policy(conditions: dict[str, str]) -> Policy:
             require(
                 f"variables.isAuthor || variables.new.findAll({off!r}) == variables.old.findAll({off!r}) || "
                 f"{_may(KEEP_OFF, slots, _NAME)}",
-                f"you are not allowed to set or undo a keep-off. {_grant_hint(KEEP_OFF, slots, 'admin')}",
+                f"you are not allowed to set or replace the mode off. {_grant_hint(KEEP_OFF, slots, 'admin')}",
             ),
         ],
     )

@@ -217,7 +217,7 @@ class ShutdownDrainer:
             reason = events.DRAIN_TIMED_OUT
             outlook = (
                 f"The machine stays on until the node is drained{_cancel_hint(snapshot)}. To power it off anyway, "
-                f"which can lose data, run `homelab-autoscaler unclaim {snapshot.slot.name} --force`"
+                f"which can lose data, run `homelab-autoscaler off {snapshot.slot.name} --force`"
             )
         if not problems:
             return DrainWait(requeue_at)
@@ -288,7 +288,7 @@ def _cancel_hint(snapshot: SlotSnapshot) -> str:
     name = snapshot.slot.name
     if snapshot.is_shed or snapshot.has_kill_switch_on:
         return ""
-    hint = f". To cancel the shutdown, run `homelab-autoscaler claim {name}`"
+    hint = f". To cancel the shutdown, run `homelab-autoscaler on {name}`"
     if snapshot.keep_off:
-        hint += f". To let pods and schedules cancel it, run `homelab-autoscaler keep-off {name} --undo`"
+        hint += f". To let pods and schedules cancel it, run `homelab-autoscaler auto {name}`"
     return hint

@@ -106,7 +106,7 @@ def never_used(inputs: GuardInput) -> Blocked | None:
     until = wait_start + timedelta(seconds=inputs.settings.never_used_wait) if wait_start else snapshot.now
     message = (
         f"the machine is on but has never been claimed, so it will be powered off at {format_time(until)}. To keep it "
-        f"on, run `homelab-autoscaler claim {snapshot.slot.name}`"
+        f"on, run `homelab-autoscaler on {snapshot.slot.name}`"
     )
     return Blocked("NeverClaimed", message, until) if snapshot.now < until else None
 
@@ -155,7 +155,7 @@ def unseen_boot(inputs: GuardInput) -> Blocked | None:
         return None
     message = (
         "the machine was already on before its startup, but does not respond. It may be hung, or running another "
-        f"system. To power it off, run `homelab-autoscaler unclaim {snapshot.slot.name} --force`"
+        f"system. To power it off, run `homelab-autoscaler off {snapshot.slot.name} --force`"
     )
     return Blocked("LeftRunning", message, effect=Effect.CANCEL, condition_type=SlotCondition.NEEDS_HUMAN)
 
@@ -275,7 +275,7 @@ def keeps_restarting(inputs: GuardInput) -> Blocked | None:
     message = (
         f"the machine came back on directly after its last shutdowns, so it stays on until {format_time(until)}. Check "
         "its Wake-on-LAN and power restore settings. To power it off, run "
-        f"`homelab-autoscaler unclaim {snapshot.slot.name} --force`"
+        f"`homelab-autoscaler off {snapshot.slot.name} --force`"
     )
     condition = SlotCondition.POWERS_ON_BY_ITSELF
     return Blocked("ReturnsAfterShutdown", message, until, Effect.CANCEL, condition, warning=condition)

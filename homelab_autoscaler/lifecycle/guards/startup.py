@@ -29,7 +29,7 @@ def not_woken(inputs: GuardInput) -> Blocked | None:
         return Blocked.without_condition("NotRequested", "nothing requests the machine any more", Effect.DELAY)
     message = (
         f"{requests.counted[0].requester} only keeps the machine on while it is running. To power it on, run "
-        f"`homelab-autoscaler claim {slot.name}`"
+        f"`homelab-autoscaler on {slot.name}`"
     )
     return Blocked("NotWoken", message)
 

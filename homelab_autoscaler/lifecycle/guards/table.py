@@ -25,7 +25,7 @@ class Result(Enum):
     NO_COMMAND = "No command"
     RECLAIMED = "Drained, then reclaimed for its owner"
     WAITS = "Waits"
-    WAITS_FOR_OFF = "Waits for `keep-off`"
+    WAITS_FOR_OFF = "Waits for `off`"
     WAITS_FOR_SHED_NODES = "Ignored. In a power cut, waits for the nodes that mount it and are being shut down"
     WAITS_FOR_DRAIN = "Waits, as the pool's `drain` specifies"
     DELETES_POD = "The pod is deleted"
@@ -90,7 +90,7 @@ GUARDS: Final = (
     Guard("The node is protected, or it is not certain which machine or power device this is",
           shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
     Guard("The machine has an owner, and runs a [boot without a claim](../design/boots.md). If it has a "
-          "claim, `keep-off` or a kill switch powers it off instead",
+          "claim, `off` or a kill switch powers it off instead",
           shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
     Guard("The machine does not respond, and it is a host, is standalone, has an owner, was in use or has never "
           "booted. This row also applies if no shutdown method is configured",

@@ -33,7 +33,7 @@ def dependent_running(inputs: GuardInput) -> Blocked | None:
     """A host stays on while a dependent is on, starting or stopping, even if that machine's slot was deleted."""
     host = inputs.snapshot
     if name := find_running_dependent(host):
-        fix = f"To power it off, run `homelab-autoscaler keep-off {name}`"
+        fix = f"To power it off, run `homelab-autoscaler off {name}`"
     elif name := next((name for name in HostRecord.read(host.slot).running if host.related(name) is None), ""):
         fix = (
             f"Slot {name} was deleted. Create that slot again, or end the dependency with `kubectl annotate node.infra "
@@ -101,7 +101,7 @@ def mounted(inputs: GuardInput) -> Blocked | None:
     if snapshot.is_forced_off:
         return None if shed_drain_timeout(snapshot) is None else _wait_for_shed_nodes(inputs)
     pods = operator.mounts.pods(snapshot.slot, uncached=operator.uncached)
-    command = f"`homelab-autoscaler unclaim {snapshot.slot.name} --force`"
+    command = f"`homelab-autoscaler off {snapshot.slot.name} --force`"
     force = f". To power it off anyway, which can lose data, run {command}"
     if pods is None:
         message = "the operator cannot read the pods and volumes, so a share may be mounted. If this lasts, run"

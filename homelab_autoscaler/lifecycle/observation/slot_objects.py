@@ -172,7 +172,7 @@ class SlotObjects:
 
     @property
     def is_forced(self) -> bool:
-        """Whether a user has run `unclaim --force` for the current boot."""
+        """Whether a user has run `off --force` for the current boot."""
         return self.keep_off is not None and self.keep_off.forced_at is not None
 
     @property

@@ -80,7 +80,7 @@ def startup_overdue(snapshot: SlotSnapshot) -> Condition:
     problem = snapshot.observation.gate_blocker or "see the slot's other conditions"
     message = (
         f"the deadline has passed ({problem}). The operator keeps trying while pods may be running. To power the "
-        f"machine off, run `homelab-autoscaler keep-off {snapshot.slot.name}`"
+        f"machine off, run `homelab-autoscaler off {snapshot.slot.name}`"
     )
     return waiting("NodeUnusable", message)
 

@@ -75,7 +75,7 @@ def _host_problems(host: SlotSnapshot, inputs: RequestInput) -> Iterator[str]:
     if _stays_unusable(host, inputs):
         yield str(host.unusable_reason)
     if not is_claimed and host.take_back.is_deleted_by_user:
-        yield f"a user has requested its power-off. To cancel that, run `homelab-autoscaler claim {slot.name}`"
+        yield f"a user has requested its power-off. To cancel that, run `homelab-autoscaler on {slot.name}`"
     failed_at = slot.status.last_claim.last_failure_at if slot.status.last_claim else None
     if not (is_claimed or host.is_usable) and failed_at and abs(host.now - failed_at) < _RETRY_DELAY:
         yield "its last boot has failed"

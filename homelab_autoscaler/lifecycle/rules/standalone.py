@@ -28,7 +28,7 @@ def why_left_on(snapshot: SlotSnapshot) -> str:
     if spec.activity_check is None and not (snapshot.keep_off or snapshot.is_tested_off or snapshot.is_forced_off):
         return (
             "the slot has no activity check, so only a user or a power cut powers the machine off. Set "
-            f"spec.activityCheck, or run `homelab-autoscaler keep-off {snapshot.slot.name}`"
+            f"spec.activityCheck, or run `homelab-autoscaler off {snapshot.slot.name}`"
         )
     return ""
 

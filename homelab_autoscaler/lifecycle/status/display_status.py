@@ -1,18 +1,23 @@
-"""Computes a slot's display status: one word for what is happening to its machine.
+"""Words the state of a machine for users: one of six statuses, and the reason for it.
 
-The phase follows the decision table, which treats different situations alike. For example, a cordoned node has the
-phase `booting`. The display status tells these situations apart. Only the status writer and the views use this module.
-No decision may depend on its result. See docs/concepts/machine-status.md.
+The status writer stores the result in the slot, and all views show it from there. No decision may depend on it.
+See docs/concepts/when-is-my-machine-on.md.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
+from homelab_api.conditions import Severity, find_condition, sanitize_message
+from homelab_api.meta import format_time, join_first
 from homelab_api.v2alpha1 import DisplayStatus, PowerState, SlotCondition
+from homelab_autoscaler.claim.availability import find_cordon_obstacle
+from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
+from homelab_autoscaler.lifecycle.rules.conditions import unanswered_wake
 from homelab_autoscaler.phase import (
     ClaimKind,
     Operation,
@@ -23,87 +28,145 @@ from homelab_autoscaler.phase import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Sequence
+    from datetime import datetime
 
     from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import RequestStatus
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
-    from homelab_autoscaler.phase import Input
     from homelab_autoscaler.settings import Settings
 
-_BLOCKING_CONDITIONS: Final = frozenset(
+_PROBLEMS: Final = (
+    SlotCondition.UNKNOWN_GROUP,
+    SlotCondition.INVALID_SLOT,
+    SlotCondition.NEEDS_HUMAN,
+    SlotCondition.POWER_UNKNOWN,
+    SlotCondition.POWER_MISMATCH,
+    SlotCondition.POWER_FLAPPING,
+    SlotCondition.POWERS_ON_BY_ITSELF,
+    SlotCondition.PROTECTED,
+    SlotCondition.WRONG_MACHINE,
+    SlotCondition.DRAIN_BLOCKED,
+    SlotCondition.REQUEST_DENIED,
+    SlotCondition.LOCKED,
+    SlotCondition.WAITING,
+)
+"""The conditions that give the status Problem if they have that severity, most important first."""
+_EARLIER_FAILURES: Final = (SlotCondition.JOB_FAILED, SlotCondition.EXHAUSTED, SlotCondition.MAINTENANCE_BOOT_FAILED)
+"""These give the status Problem too, but not during a new attempt."""
+_WAITS: Final = (SlotCondition.DRAIN_BLOCKED, SlotCondition.LOCKED, SlotCondition.WAITING, SlotCondition.STARTUP_PAUSED)
+_BLOCKS_SHUTDOWN: Final = frozenset(
     {SlotCondition.WAITING, SlotCondition.LOCKED, SlotCondition.PROTECTED, SlotCondition.REQUEST_DENIED}
 )
 """The conditions that report guards which need more than the snapshot, such as the suspicion of a mass failure."""
+_CORDONED: Final = "its node is cordoned and accepts no new pods"
+_MAX_LISTED_REQUESTS: Final = 5
 
 
-def display_status(snapshot: SlotSnapshot, conditions: Iterable[Condition], settings: Settings) -> DisplayStatus:
-    """Return the display status of a slot. The function is pure.
+class Display(NamedTuple):
+    """A status and its reason. The reason has no final period, and its times are in RFC 3339."""
 
-    Args:
-        snapshot: The slot and its related objects.
-        conditions: The slot's conditions as they are after the status write.
-        settings: The operator's settings.
-    """
-    true_conditions = {entry.type for entry in conditions if entry.status == "True"}
+    status: DisplayStatus
+    reason: str
+
+
+def describe_status(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:
+    """Return the status of a machine, given the slot's conditions after the status write. The function is pure."""
+    status, progress = describe_progress(snapshot, conditions, settings)
+    if status is DisplayStatus.RECLAIMED:
+        return Display(status, progress)
+    is_new_attempt = snapshot.live_claim is not None and status in {DisplayStatus.STARTING, DisplayStatus.ON}
+    found = (find_condition(conditions, kind) for kind in (*_PROBLEMS, *(() if is_new_attempt else _EARLIER_FAILURES)))
+    problems = [entry.message for entry in found if entry and SlotCondition.severity(entry) is Severity.PROBLEM]
+    waits = [entry.message for entry in conditions if entry.type in _WAITS and entry.status == "True"]
+    waits += [delay.message for delay in snapshot.slot.status.power_off_delays if snapshot.live_claim is None]
+    parts = [*problems[:1], *waits] or [progress]
+    reasons = dict.fromkeys(part.rstrip(".") for part in (*parts, _describe_requests(snapshot)) if part)
+    return Display(DisplayStatus.PROBLEM if problems else status, "; ".join(reasons) or "not requested")
+
+
+def describe_progress(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:
+    """Return how far the machine is in its power cycle, regardless of problem conditions. The reason can be ""."""
     inputs = snapshot.decision_input()
     if inputs.reclaimed:
-        return DisplayStatus.RECLAIMED
+        return Display(DisplayStatus.RECLAIMED, "reclaimed by its owner")
     # The API server may reject the condition of a slot that cannot be parsed.
-    is_invalid = SlotCondition.INVALID_SLOT in true_conditions or snapshot.unsupported_spec
-    if snapshot.group is None or is_invalid:
-        return DisplayStatus.UNMANAGED
+    if snapshot.group is None or snapshot.unsupported_spec:
+        return Display(DisplayStatus.PROBLEM, snapshot.unsupported_spec or "it is not in a pool")
     if inputs.claim_kind is ClaimKind.READY:
-        return _status_in_cluster(snapshot)
+        return _describe_ready(snapshot, conditions)
     if inputs.claim_kind in {ClaimKind.PENDING, ClaimKind.BOOTING}:
-        return _status_starting(snapshot, inputs)
+        return _describe_startup(snapshot, conditions)
     if matching_rule(inputs).operation is Operation.SHUTDOWN_NODE:
-        return _status_stopping(snapshot, inputs, true_conditions, settings)
-    return DisplayStatus.UNKNOWN if SlotCondition.POWER_UNKNOWN in true_conditions else DisplayStatus.OFF
+        return _describe_shutdown(snapshot, conditions, settings)
+    return Display(DisplayStatus.OFF, _why_off(snapshot))
 
 
-def _status_in_cluster(snapshot: SlotSnapshot) -> DisplayStatus:
-    """Return the status of a machine whose claim is ready."""
+def describe_request(request: RequestStatus, format_end: Callable[[datetime], str] = format_time) -> str:
+    """Return who requests the machine and until when, such as `a user (alice), until 2026-03-04T18:00:00Z`."""
+    end = f"until {format_end(request.until)}" if request.until else request.end
+    return sanitize_message(f"{request.requester}, {end}")
+
+
+def _describe_requests(snapshot: SlotSnapshot) -> str:
+    """Return who requests the machine, or else what overrules its requests, or ""."""
+    requests, off = snapshot.slot.status.requests, snapshot.keep_off
+    if counted := [describe_request(entry) for entry in requests if not entry.overruled_by]:
+        return f"requested by {join_first(counted, _MAX_LISTED_REQUESTS, '; ')}"
+    cause = off.describe() if off else next((entry.overruled_by.rstrip(".") for entry in requests), "")
+    if requests:
+        return f"{cause}, which blocks {join_first([entry.requester for entry in requests], _MAX_LISTED_REQUESTS)}"
+    return cause or (f"requested by {describe_requester(snapshot.live_claim)}" if snapshot.live_claim else "")
+
+
+def _why_unusable(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> str:
+    """Prefer the Usable condition, whose message does not change with each number that the kubelet reports."""
+    problem, usable = snapshot.unusable_reason or "", find_condition(conditions, SlotCondition.USABLE)
+    return usable.message if problem and usable and usable.message else problem
+
+
+def _describe_ready(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> Display:
     node = snapshot.node
     if node is not None and is_being_scaled_down(node):
-        return DisplayStatus.SCALING_DOWN
+        return Display(DisplayStatus.STOPPING, "no longer needed by Cluster Autoscaler")
     if node is not None and node.spec.unschedulable and snapshot.power is PowerState.ON:
-        return DisplayStatus.CORDONED
-    return DisplayStatus.READY if snapshot.unusable_reason is None else DisplayStatus.NOT_READY
+        return Display(DisplayStatus.ON, _CORDONED)
+    problem = _why_unusable(snapshot, conditions)
+    return Display(DisplayStatus.PROBLEM if problem else DisplayStatus.ON, problem)
 
 
-def _status_starting(snapshot: SlotSnapshot, inputs: Input) -> DisplayStatus:
-    """Return the status of a machine whose claim is not ready yet."""
+def _describe_startup(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> Display:
+    inputs, claim, node = snapshot.decision_input(), snapshot.owning_claim, snapshot.node
     is_pending = inputs.claim_kind is ClaimKind.PENDING
     if is_pending and inputs.shutdown_in_flight:
-        return DisplayStatus.POWERING_OFF  # The previous shutdown has to end first.
-    node = snapshot.node
-    if node is not None and snapshot.power is PowerState.ON:
+        return Display(DisplayStatus.STOPPING, "shutting down, and starts again afterwards")
+    if snapshot.power is PowerState.ON:
         # The readiness gate is about to remove a cordon that the last shutdown left behind.
-        if has_foreign_cordon(node):
-            return DisplayStatus.CORDONED
-        if snapshot.owning_claim is not None and not snapshot.owning_claim.status.job_name:
-            return DisplayStatus.PENDING  # The machine was already on, so it does not boot.
-    return DisplayStatus.PENDING if is_pending else DisplayStatus.BOOTING
+        if node is not None and has_foreign_cordon(node):
+            return Display(DisplayStatus.ON, _CORDONED)
+        if claim is not None and not claim.status.job_name:
+            return Display(DisplayStatus.ON, "")  # The machine was already on, so it does not boot.
+    if snapshot.is_running:
+        return Display(DisplayStatus.STARTING, _why_unusable(snapshot, conditions))
+    return Display(DisplayStatus.OFF if is_pending else DisplayStatus.STARTING, unanswered_wake(snapshot.slot, claim))
 
 
-def _status_stopping(
-    snapshot: SlotSnapshot, inputs: Input, true_conditions: set[str], settings: Settings
-) -> DisplayStatus:
+def _describe_shutdown(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:
     """Return the status of a machine that no claim requests and that is not confirmed off."""
     has_suspended_job = any(job.suspended for job in snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN))
-    if inputs.shutdown_in_flight and not has_suspended_job:
-        return DisplayStatus.POWERING_OFF
-    if _is_shutdown_blocked(snapshot, inputs, true_conditions, settings):
-        return DisplayStatus.KEPT_ON if snapshot.is_running else DisplayStatus.UNKNOWN
-    is_draining = snapshot.needs_drain and snapshot.is_running and not has_suspended_job
-    return DisplayStatus.DRAINING if is_draining else DisplayStatus.POWERING_OFF
+    is_sent = snapshot.decision_input().shutdown_in_flight and not has_suspended_job
+    if not is_sent and _is_shutdown_blocked(snapshot, conditions, settings):
+        if snapshot.is_running:
+            return Display(DisplayStatus.ON, "its power-off is delayed")
+        return Display(DisplayStatus.PROBLEM, "it does not respond, and no shutdown was confirmed")
+    is_draining = snapshot.needs_drain and snapshot.is_running and not (is_sent or has_suspended_job)
+    return Display(DisplayStatus.STOPPING, "evicting its pods" if is_draining else "shutting down")
 
 
-def _is_shutdown_blocked(snapshot: SlotSnapshot, inputs: Input, true_conditions: set[str], settings: Settings) -> bool:
-    if snapshot.freeze is not None:
-        return True
+def _is_shutdown_blocked(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> bool:
+    inputs, true_conditions = snapshot.decision_input(), {entry.type for entry in conditions if entry.status == "True"}
     # A denied eviction sets RequestDenied too, but the drain goes on until its timeout.
-    if true_conditions & _BLOCKING_CONDITIONS and SlotCondition.DRAIN_BLOCKED not in true_conditions:
+    if snapshot.freeze or (true_conditions & _BLOCKS_SHUTDOWN and SlotCondition.DRAIN_BLOCKED not in true_conditions):
         return True
     if next_event(inputs) is None:
         return False  # The shutdown follows as soon as the running Job ends.
@@ -111,3 +174,15 @@ def _is_shutdown_blocked(snapshot: SlotSnapshot, inputs: Input, true_conditions:
     return (
         first_blocker(GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, OperatorState(), claim_uid)) is not None
     )
+
+
+def _why_off(snapshot: SlotSnapshot) -> str:
+    """Return what is unusual about a machine that is off without a claim, or ""."""
+    last = snapshot.slot.status.last_claim
+    if snapshot.keep_off or any(entry.overruled_by for entry in snapshot.slot.status.requests):
+        return ""
+    if snapshot.power_cut:
+        return snapshot.power_cut.message
+    if cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
+        return f"pods do not wake it, because {cordon.message}"
+    return f"its last run failed ({last.reason})" if last and is_failure(last.phase, last.reason) else ""

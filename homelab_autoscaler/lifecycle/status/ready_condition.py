@@ -9,12 +9,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity, new_condition
-from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
-from homelab_autoscaler.claim.sources import describe_requester
+from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.lifecycle.rules.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.rules.standalone import is_left_on
-from homelab_autoscaler.phase import ClaimKind, RuleName, is_being_scaled_down, matching_rule
+from homelab_autoscaler.phase import ClaimKind, RuleName, matching_rule
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,7 +24,6 @@ if TYPE_CHECKING:
 _SETTLED_RULES: Final = frozenset(
     {RuleName.READY, RuleName.READY_UNUSABLE, RuleName.UNCLAIMED_OFF, RuleName.RELEASED_OFF, RuleName.ENDED_OFF}
 )
-_WAITS: Final = (SlotCondition.WAITING, SlotCondition.LOCKED, SlotCondition.DRAIN_BLOCKED, SlotCondition.STARTUP_PAUSED)
 _STATE_UNCERTAIN: Final = frozenset(
     {
         SlotCondition.UNKNOWN_GROUP,
@@ -60,8 +58,8 @@ def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
     return is_settled or (snapshot.owning_claim is None and is_left_on(snapshot))
 
 
-def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> Condition:
-    """Return the slot's Ready condition, given its other conditions. `kubectl get slots` shows its message."""
+def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition], message: str) -> Condition:
+    """Return the slot's Ready condition, given its other conditions. `message` is the reason for its display status."""
     is_as_intended = is_in_intended_state(snapshot)
     problems = [entry for entry in conditions if SlotCondition.severity(entry) is Severity.PROBLEM]
     # A missing reclaim agent never explains why a machine is not in its intended state.
@@ -70,26 +68,10 @@ def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> 
         # Neither does a pending shutdown of a requested machine. It appears during a boot if the claim cache lags.
         problems = [entry for entry in problems if entry.type != SlotCondition.SHUTDOWN_PENDING]
     if cause := next((entry for entry in problems if not is_as_intended or entry.type in _STATE_UNCERTAIN), None):
-        return new_condition(SlotCondition.READY, False, cause.type, cause.message)
-    waits = (entry.message for entry in conditions if entry.type in _WAITS and entry.status == "True")
-    message = next(waits, "") or _describe_request(snapshot)
+        return new_condition(SlotCondition.READY, False, cause.type, message)
     if is_as_intended:
-        message += f"; see the condition {problems[0].type}" if problems else ""
         return new_condition(SlotCondition.READY, True, "InIntendedState", message)
+    reason = "Progressing"
     if snapshot.decision_input().claim_kind is ClaimKind.READY:
-        reason, problem = "NodeNotReady", f"node {snapshot.node_name} is not Ready"
-        if snapshot.slot.spec.probe is not None:
-            reason, problem = PROBE_FAILED, "it does not respond to its probe"
-        return new_condition(SlotCondition.READY, False, reason, f"{message}, but {problem}. Check the machine")
-    return new_condition(SlotCondition.READY, False, "Progressing", message)
-
-
-def _describe_request(snapshot: SlotSnapshot) -> str:
-    if snapshot.is_reclaimed:
-        return "reclaimed by its owner"
-    claim = snapshot.owning_claim
-    if claim is not None and claim.wants_machine:
-        if claim.phase is ClaimPhase.READY and snapshot.node is not None and is_being_scaled_down(snapshot.node):
-            return "no longer needed by Cluster Autoscaler"
-        return f"requested by {describe_requester(claim)}"
-    return "not available during the power cut" if snapshot.is_shed else "not requested"
+        reason = PROBE_FAILED if snapshot.slot.spec.probe else "NodeNotReady"
+    return new_condition(SlotCondition.READY, False, reason, message)

@@ -17,10 +17,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
+from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.status import publish_condition_warnings
 from homelab_autoscaler.energy.record import record_energy
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.status.display_status import display_status
+from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.lifecycle.status.ready_condition import ready_condition
 from homelab_autoscaler.phase import derive, expire_history, record_display_status, record_health, record_phase
 from homelab_autoscaler.runtime import ConflictError, patch_metadata
@@ -72,17 +73,18 @@ class SlotStatusWriter:
         """
         recorded_power = snapshot.slot.status.power_state
         agrees_with_observation = recorded_power is None or recorded_power == snapshot.power
-        conditions = _merged_conditions(snapshot, changes, drop)
         fields: JsonObject = {}
-        updated = snapshot
         if list(delays) != snapshot.slot.status.power_off_delays:
             fields["powerOffDelays"] = [entry.to_json() for entry in delays]
         if list(requests) != snapshot.slot.status.requests:
             fields["requests"] = [entry.to_json() for entry in requests]
-            # The display status depends on the requests that this write reports.
-            status = snapshot.slot.status.model_copy(update={"requests": list(requests)})
+        updated = snapshot
+        if fields:  # The display status depends on what this write reports.
+            reported = {"requests": list(requests), "power_off_delays": list(delays)}
+            status = snapshot.slot.status.model_copy(update=reported)
             updated = replace(snapshot, slot=snapshot.slot.model_copy(update={"status": status}))
-        fields |= self._state_fields(updated, conditions) if agrees_with_observation else {}
+        state, conditions = self._describe(updated, changes, drop)
+        fields |= state if agrees_with_observation else {}
         # Only the slot controller validates the spec, so the other writers must not report it as observed.
         if snapshot.slot.status.observed_generation != snapshot.slot.metadata.generation:
             fields["observedGeneration"] = snapshot.slot.metadata.generation
@@ -90,16 +92,14 @@ class SlotStatusWriter:
 
     def write_observed(self, snapshot: SlotSnapshot, changes: Iterable[Condition]) -> bool:
         """Write the observed power state and the resulting phase in one patch. Return False on a conflict."""
-        conditions = _merged_conditions(snapshot, changes)
-        fields = self._state_fields(snapshot, conditions)
+        fields, conditions = self._describe(snapshot, changes)
         if snapshot.slot.status.power_state is not snapshot.power:
             fields["powerState"] = snapshot.power.value
         return self._write(snapshot, fields, conditions)
 
     def write_from_uncached_node(self, snapshot: SlotSnapshot) -> bool:
         """Write the phase from an uncached Node, ignoring the recorded `powerState`. Return False on a conflict."""
-        conditions = _merged_conditions(snapshot, ())
-        return self._write(snapshot, self._state_fields(snapshot, conditions), conditions)
+        return self._write(snapshot, *self._describe(snapshot, ()))
 
     def set_conditions(self, slot: Node, *changes: Condition, drop: Sequence[str] = ()) -> None:
         """Merge single conditions into the status, and remove those whose type is in `drop`.
@@ -113,8 +113,11 @@ class SlotStatusWriter:
             status = {"conditions": [entry.to_json() for entry in conditions]}
             self._client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
 
-    def _state_fields(self, snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> JsonObject:
-        """Return the status fields that record a new phase, claim, health or display status, or drop old history."""
+    def _describe(
+        self, snapshot: SlotSnapshot, changes: Iterable[Condition], drop: Sequence[str] = ()
+    ) -> tuple[JsonObject, list[Condition]]:
+        """Return the status fields for a new phase, claim, health or display status, and all conditions."""
+        conditions = merge_conditions(without_conditions(snapshot.slot.status.conditions, *drop), changes, snapshot.now)
         inputs = snapshot.decision_input()
         claim = snapshot.owning_claim
         reason = claim.status.reason.value if claim and claim.status.reason else ""
@@ -122,9 +125,12 @@ class SlotStatusWriter:
         phase = derive(inputs)
         fields = record_phase(status, phase, snapshot.now, inputs.claim, reason, self._settings)
         fields = fields or expire_history(status, snapshot.now, self._settings)
-        displayed = display_status(snapshot, conditions, self._settings)
-        fields |= record_health(status, displayed, snapshot.power)
-        return fields | record_display_status(status, displayed, snapshot.now, self._settings)
+        display = describe_status(snapshot, conditions, self._settings)
+        is_unknown = any(entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in conditions)
+        fields |= record_health(status, snapshot.power, is_power_unknown=is_unknown)
+        fields |= record_display_status(status, display.status, snapshot.now, self._settings)
+        ready = ready_condition(snapshot, conditions, display.reason)
+        return fields, merge_conditions(conditions, [ready], snapshot.now)
 
     def _write(self, snapshot: SlotSnapshot, fields: JsonObject, conditions: list[Condition]) -> bool:
         """Patch the status with `fields` and the changed conditions, if there is anything. False on a conflict."""
@@ -142,13 +148,6 @@ class SlotStatusWriter:
         except ConflictError:
             return False
         return True
-
-
-def _merged_conditions(
-    snapshot: SlotSnapshot, changes: Iterable[Condition], drop: Sequence[str] = ()
-) -> list[Condition]:
-    merged = merge_conditions(without_conditions(snapshot.slot.status.conditions, *drop), changes, snapshot.now)
-    return merge_conditions(merged, [ready_condition(snapshot, merged)], snapshot.now)
 
 
 def patch_slot_records(client: Client, recorder: EventRecorder, slot: Node, changes: Mapping[str, str | None]) -> bool:

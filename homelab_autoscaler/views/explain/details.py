@@ -8,21 +8,19 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import sanitize_message
+from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
-from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.rules.activity import CHECKING
 from homelab_autoscaler.lifecycle.rules.standalone import why_left_on
 from homelab_autoscaler.phase import matching_rule, next_event
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.views.models import Line
-from homelab_autoscaler.views.slot_summary import with_reported_heartbeat
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
@@ -42,9 +40,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
     if lock is not None:
         expires_at = lock.expires_at(snapshot.now, settings.lock_timeout, settings.lock_hold_limit)
         lock_text = f"{lock.describe()}, expires at {format_time(expires_at)}"
-    shown = with_reported_heartbeat(snapshot)
-    power = wording.power_from_snapshot(shown)
-    power_label = "not in the cluster" if power is wording.KnownPower.NO_NODE else power
+    observed = find_condition(snapshot.slot.status.conditions, SlotCondition.OBSERVED)
     lines = [
         Line("Pool", snapshot.slot.group or "none"),
         Line("Node", snapshot.node_name),
@@ -54,7 +50,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
         Line("Reclaimed", (sanitize_message(reclaim.spec.reason) or "yes") if reclaim else ""),
         Line("Freeze", snapshot.freeze.message if snapshot.freeze else ""),
         Line("Schedule", schedule_text),
-        Line("Power", f"{power_label}: {wording.describe_power(shown)}"),
+        Line("Power", sanitize_message(f"{observed.reason}: {observed.message}") if observed else ""),
         Line(
             "Accepts pods" if snapshot.node_name else "Usable",
             "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}",
@@ -71,7 +67,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
     return tuple(line for line in lines if line.text)
 
 
-def blocking_message(snapshot: SlotSnapshot, settings: Settings) -> str:
+def _blocking_message(snapshot: SlotSnapshot, settings: Settings) -> str:
     """Return why the operation that is due cannot start, or "" if none is due or nothing blocks it."""
     operation = next_event(snapshot.decision_input())
     if operation is None:
@@ -115,7 +111,7 @@ def _describe_claim(snapshot: SlotSnapshot) -> str:
 def _describe_next_operation(snapshot: SlotSnapshot, settings: Settings) -> str:
     inputs = snapshot.decision_input()
     if operation := next_event(inputs):
-        blocker = blocking_message(snapshot, settings)
+        blocker = _blocking_message(snapshot, settings)
         name = operation if snapshot.node_name else operation.removesuffix("Node")
         return f"{name}, blocked: {blocker}" if blocker else name
     if matching_rule(inputs).operation is None:

@@ -17,8 +17,9 @@ from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.demand import reported_trigger
 from homelab_autoscaler.views.explain.features import pool_conditions
-from homelab_autoscaler.views.explain.hosts import describe_awaited_hosts, describe_machine
+from homelab_autoscaler.views.explain.hosts import describe_awaited_hosts
 from homelab_autoscaler.views.models import Action, Line
+from homelab_autoscaler.views.slot_summary import describe_machine
 from homelab_autoscaler.views.text import condition_lines, sentence
 
 if TYPE_CHECKING:
@@ -109,7 +110,7 @@ def explain_pod(
         actions.append(Action(wait.fix, None))
     elif slot and is_off and not wait and pod.state.phase == "Pending" and _has_node_name(pod):
         advice = f"A pod with spec.nodeName wakes no machine. Use a node selector for {names.LABEL_HOSTNAME}, or run"
-        actions.append(Action(advice, commands.own("claim", slot.name)))
+        actions.append(Action(advice, commands.own("on", slot.name)))
     if pod.state.unschedulable_since is not None:
         actions += _actions_without_wake_on_demand(groups, commands)
     return PodExplanation(
@@ -157,7 +158,7 @@ def _describe_needs(
 
 def _describe_chain(slot: Node, view: ClusterView) -> list[str]:
     slots = {other.name: other for other in view.all(Node) if other.namespace == slot.namespace}
-    return [describe_machine(slot), *describe_awaited_hosts(slot, slots.get)]
+    return [f"{describe_machine(slot)}.", *describe_awaited_hosts(slot, slots.get)]
 
 
 def _has_node_name(pod: PodSummary) -> bool:

@@ -9,17 +9,9 @@ from unittest.mock import patch
 from structlog.testing import capture_logs
 from typer.testing import CliRunner
 
-from homelab_autoscaler.cli.app import app
+from homelab_autoscaler.cli.app import COMMANDS, app
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError
-
-_MODULES = {
-    "unclaim": "claim",
-    "keep-off": "claim",
-    "return": "reclaim",
-    "unfreeze": "freeze",
-    "uninstall-check": "uninstall_check",
-}
 
 
 def open_virtual_cluster(cluster, _kubeconfig, _context, namespace=None, *_):
@@ -31,7 +23,7 @@ def open_virtual_cluster(cluster, _kubeconfig, _context, namespace=None, *_):
 def run_cli(cluster, command):
     """Return the output of a command, followed by its error. The cluster runs while the command waits."""
     name = command.split()[0]
-    module = importlib.import_module(f"homelab_autoscaler.cli.commands.{_MODULES.get(name, name)}")
+    module = importlib.import_module(f"homelab_autoscaler.cli.commands.{COMMANDS[name].module}")
     with capture_logs(), patch.object(module, "open_cluster", partial(open_virtual_cluster, cluster)):
         result = CliRunner().invoke(app, command, env={"COLUMNS": "1000"})
     if result.exception and not isinstance(result.exception, CommandError):

@@ -9,7 +9,7 @@ import pytest
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason
 from homelab_api.spotschedules.v1alpha1 import ScheduleProviderReason
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, Reason, ReclaimCondition, SlotCondition
-from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
+from homelab_autoscaler.lifecycle.status.observed_power import POWER_REASONS
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = (ROOT / "docs" / "reference" / "reasons.md").read_text(encoding="utf-8")

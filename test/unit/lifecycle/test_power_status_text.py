@@ -8,8 +8,8 @@ import pytest
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.output.status_table import ON, powered_on_machines
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
+from homelab_autoscaler.lifecycle.status import observed_power
+from homelab_autoscaler.lifecycle.status.observed_power import KnownPower
 from homelab_autoscaler.phase.decision_table import RULES
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.boot_record import Boot
@@ -79,7 +79,7 @@ def make_snapshot(
     ],
 )
 def test_power_status_follows_node_heartbeat_and_last_claim(make, power, scenario):
-    assert wording.power_from_snapshot(make_snapshot(make, **scenario)) is power
+    assert observed_power.power_from_snapshot(make_snapshot(make, **scenario)) is power
 
 
 @pytest.mark.parametrize(("started_again", "power"), [(False, KnownPower.OFF), (True, KnownPower.NO_HEARTBEAT)])
@@ -88,7 +88,7 @@ def test_shutdown_before_last_startup_does_not_prove_power_off(make, started_aga
     boot, command = Boot(claim_uid=claim.uid if started_again else ""), PowerOffCommand(Outcome.SENT, make.now)
     slot = make.slot(metadata={"annotations": boot.to_annotation() | command.to_annotation()})
     found = make.snapshot(claim, node=make.node("Unknown"), heartbeat=Heartbeat.STOPPED, slot=slot)
-    assert wording.power_from_snapshot(found) is power
+    assert observed_power.power_from_snapshot(found) is power
 
 
 @pytest.mark.parametrize("ready", ["True", "False"])
@@ -97,7 +97,7 @@ def test_shutdown_before_last_startup_does_not_prove_power_off(make, started_aga
 def test_machine_with_running_kubelet_is_never_described_as_off(make, ready, claim, heartbeat):
     found = make_snapshot(make, ready, heartbeat, claim=claim, last_claim=COMPLETED_CLAIM)
     messages = [f"{entry.reason} {entry.message}" for entry in conditions.node_conditions(found)]
-    messages.append(wording.describe_power(found))
+    messages.append(observed_power.describe_power(found))
     for text in messages:
         assert not re.search(r"\b(off|gone|silent)\b", text, re.IGNORECASE), text
     slot = Node.from_json({**found.slot.to_json(), "status": {"phase": "off", "powerState": "off"}})
@@ -113,8 +113,8 @@ def test_not_ready_text_includes_kubelet_message_except_during_boot(make):
     node.status.conditions[0] = node.status.conditions[0].model_copy(update=messages)
     ready = make.snapshot(make.claim(phase="ready", committed=True), node=node)
     booting = make.snapshot(make.claim(phase="booting", committed=True), node=node)
-    assert wording.describe_power(ready) == "the machine is on, but not ready: KubeletNotReady: no network [31m"
-    assert wording.describe_power(booting) == "the machine is on, but not ready: KubeletNotReady"
+    assert observed_power.describe_power(ready) == "the machine is on, but not ready: KubeletNotReady: no network [31m"
+    assert observed_power.describe_power(booting) == "the machine is on, but not ready: KubeletNotReady"
 
 
 @pytest.mark.parametrize(
@@ -128,13 +128,13 @@ def test_not_ready_text_includes_kubelet_message_except_during_boot(make):
     ],
 )
 def test_message_is_kept_when_only_numbers_change(before, after, kept):
-    assert wording.stable_message(after, before) == (before if kept else after)
+    assert observed_power.stable_message(after, before) == (before if kept else after)
 
 
 def test_docs_list_every_power_status():
     page = (ROOT / "docs/reference/power-states.md").read_text(encoding="utf-8")
     for power in KnownPower:
-        assert f"| {power.value} | `{wording.POWER_REASONS[power]}` |" in page
+        assert f"| {power.value} | `{power}` |" in page
 
 
 def test_rule_titles_never_call_claimed_machine_off():
@@ -174,23 +174,23 @@ def test_rule_titles_never_call_claimed_machine_off():
 )
 def test_each_node_state_has_its_message(make, scenario, reports_status, text):
     found = make_snapshot(make, *scenario)
-    assert wording.kubelet_reports_status(found.node) == reports_status
-    assert wording.describe_power(found) == text
+    assert observed_power.kubelet_reports_status(found.node) == reports_status
+    assert observed_power.describe_power(found) == text
 
 
 def test_kubelet_reason_and_message_are_truncated(make):
     node = make.node("False", "r" * 500)
     node.status.conditions[0] = node.status.conditions[0].model_copy(update={"message": "m" * 500})
-    assert [len(part) for part in wording.describe_not_ready(node).split(": ")] == [128, 256]
-    assert wording.describe_not_ready(make.node("False", "")) == "Ready is False"
+    assert [len(part) for part in observed_power.describe_not_ready(node).split(": ")] == [128, 256]
+    assert observed_power.describe_not_ready(make.node("False", "")) == "Ready is False"
     assert (
-        len(re.search(r"\((.*)\)", wording.describe_power(make.snapshot(node=make.node("Unknown", "r" * 500))))[1])
+        len(re.search(r"\((.*)\)", observed_power.describe_power(make.snapshot(node=make.node("Unknown", "r" * 500))))[1])
         == 128
     )
 
 
 @pytest.mark.parametrize(("condition_type", "status"), [("PowerUnknown", "False"), ("Usable", "True")])
 def test_other_conditions_do_not_put_a_completed_shutdown_in_doubt(make, condition_type, status):
-    assert wording.last_claim_powered_off(
+    assert observed_power.last_claim_powered_off(
         make.slot(status={"lastClaim": COMPLETED_CLAIM, "conditions": [{"type": condition_type, "status": status}]})
     )

@@ -37,7 +37,7 @@ class Mode(StrEnum):
     ALWAYS = "Always"
     """The schedule requests the machine while the window is open."""
     ON_DEMAND = "OnDemand"
-    """The window only allows pods and the autoscaler to request the machine. A user can claim it at any time."""
+    """The window only allows pods and the autoscaler to request the machine. A user can set it to on at any time."""
     ON_DEMAND_OUTSIDE_WINDOWS = "OnDemandOutsideWindows"
     """Like `Always`, but pods and the autoscaler can also request the machine outside the windows."""
 

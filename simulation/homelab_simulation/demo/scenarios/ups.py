@@ -13,7 +13,7 @@ from rich.text import Text
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, SlotPhase, UpsState
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.claims import claim
+from homelab_autoscaler.actions.modes import set_on
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.scenarios.base import TIMEOUT_MARGIN, Scenario, ScenarioOptions
 from homelab_simulation.demo.summary import power_commands_section, timeline
@@ -103,9 +103,9 @@ class UpsScenario(Scenario):
         self._wait_until(
             client, lambda snapshot: all(_is_off(snapshot, name) for name in _POOL_SIZES), "the machines were not Off"
         )
-        self._screen.step(f"$ homelab-autoscaler claim {' '.join(_CLAIMED.values())}")
+        self._screen.step(f"$ homelab-autoscaler on {' '.join(_CLAIMED.values())}")
         for machine in _CLAIMED.values():
-            claim(Actor(client, self._clock), client.get(Node, machine, pool.NAMESPACE), None)
+            set_on(Actor(client, self._clock), client.get(Node, machine, pool.NAMESPACE), None)
         for name in _POOL_SIZES:
             self._wait_until_ready(client, name)
 

@@ -1,4 +1,4 @@
-"""Describes a machine's power state for users, in the same terms everywhere.
+"""Describes what the Node or the probe shows of a machine, for the conditions Observed and Usable.
 
 In the decision table, "off" only means that the Node is not Ready. User-facing text is more precise. A machine with a
 live kubelet is on, even if it is NotReady. A machine without a heartbeat may be off, hung or partitioned. Such a
@@ -30,34 +30,22 @@ _MAX_REASON_LENGTH: Final = 128
 
 
 class KnownPower(StrEnum):
-    """A machine's power state as shown to users."""
+    """What is known about a machine's power. Each value is a reason of the Observed condition."""
 
-    ON = "on"
+    ON = "On"
     """The Node is Ready."""
-    NOT_READY = "on, not ready"
+    NOT_READY = "OnNotReady"
     """The kubelet is running, but the Node is not Ready."""
-    NO_HEARTBEAT = "no heartbeat"
+    NO_HEARTBEAT = "NoHeartbeat"
     """There is no heartbeat. The machine is off, hung or partitioned from the cluster."""
-    OFF = "off"
+    OFF = "Off"
     """A shutdown Job powered the machine off, and there has been no heartbeat since."""
-    NO_RESPONSE = "no response"
+    NO_RESPONSE = "NoResponse"
     """A standalone machine that may be on does not respond to its probe."""
-    NO_NODE = "no node"
+    NO_NODE = "NoNode"
     """No Node is registered, and there is no proof that the machine is off."""
-    UNKNOWN = "unknown"
+    UNKNOWN = "Unknown"
     """The Node is not Ready, and it is not known yet whether the kubelet is running."""
-
-
-POWER_REASONS: Final = {
-    KnownPower.ON: "On",
-    KnownPower.NOT_READY: "OnNotReady",
-    KnownPower.NO_HEARTBEAT: "NoHeartbeat",
-    KnownPower.OFF: "Off",
-    KnownPower.NO_RESPONSE: "NoResponse",
-    KnownPower.NO_NODE: "NoNode",
-    KnownPower.UNKNOWN: "Unknown",
-}
-"""The `reason` of a status condition that reports each state."""
 
 
 def power_from_node(node: CoreNode | None, *, powered_off: bool) -> KnownPower:

@@ -1,4 +1,4 @@
-"""The request of one `claim MACHINE -- COMMAND`, which expires unless it is renewed. See docs/design/claims.md."""
+"""The request of one `run MACHINE -- COMMAND`, which expires unless it is renewed. See docs/design/claims.md."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.actions.claims import change_requests, check_claimable, with_retry
 from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.actions.modes import change_requests, check_may_power_on, with_retry
 from homelab_autoscaler.slot.requests import (
     ENDED_SCRIPTS,
     MAX_SCRIPTS,
@@ -43,11 +43,11 @@ class ScriptRequest:
         """Create the request, or renew it if that is due. Call this every few seconds. Return the slot.
 
         Raises:
-            ActionError: The machine cannot be claimed, or a user has deleted its claim.
+            ActionError: The machine cannot be powered on, or a user has deleted its claim.
             ApiError: A request failed.
         """
         if self._until is None:
-            check_claimable(self._actor, self._slot)
+            check_may_power_on(self._actor, self._slot)
         change = change_requests(self._actor, self._slot, self._renewed)
         self._until = change.after.scripts[self._id].until
         if rejection := why_kept_off(change.slot, self._actor.clock.now()):
@@ -80,7 +80,7 @@ class ScriptRequest:
                 raise ActionError(rejection)
             if self._until is not None and now < self._until and not record.has_requests:
                 self._until = now + EXPIRY
-                raise ActionError("a user has deleted its claim")
+                raise ActionError("a user has deleted its NodeClaim")
             if len(running) >= MAX_SCRIPTS:
                 raise ActionError(f"{slot.name} already has {MAX_SCRIPTS} commands. Wait until one of them has ended.")
             record = with_retry(slot, record)
@@ -88,7 +88,7 @@ class ScriptRequest:
 
     def _check_readable(self, slot: Node) -> None:
         if problem := why_unreadable(slot):
-            raise ActionError(f"cannot claim {slot.name}: {problem}.")
+            raise ActionError(f"{slot.name} cannot be powered on: {problem}.")
 
     def _now(self) -> datetime:
         return self._actor.clock.now().replace(microsecond=0)

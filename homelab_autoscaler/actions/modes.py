@@ -1,0 +1,239 @@
+"""Changes the mode of a machine: on, off or auto. The operator creates and releases the claims."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.partial import UNREADABLE_FIX
+from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Node, SlotPhase
+from homelab_autoscaler.actions.base import Actor, Outcome
+from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.actions.freezes import frozen_pool_warning
+from homelab_autoscaler.actions.lookup import find_closed_schedule, find_pool, unreconciled_slots_warning
+from homelab_autoscaler.actions.reclaims import find_reclaim
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.sources import ADOPTION, DEPENDENCY, FROM_USERS, POWER_TEST, SCRIPT, SOURCES
+from homelab_autoscaler.claim.stored_requests import current_requests
+from homelab_autoscaler.lifecycle.observation.snapshot_readers import claims_of
+from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
+from homelab_autoscaler.lifecycle.status.display_status import describe_request
+from homelab_autoscaler.power.result import USE_ANSWERS
+from homelab_autoscaler.runtime import ConflictError, patch_metadata
+from homelab_autoscaler.slot.activity_record import ActivityRecord
+from homelab_autoscaler.slot.power_cut import find_power_cut, why_claim_rejected
+from homelab_autoscaler.slot.requests import (
+    ENDED_SCRIPTS,
+    MAX_SCRIPTS,
+    Off,
+    On,
+    StoredRequests,
+    why_kept_off,
+    why_unreadable,
+)
+from homelab_autoscaler.views.power_off import describe_power_off, is_wake_only, why_stays_on
+from homelab_autoscaler.views.times import format_time_span
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from datetime import datetime
+
+MAX_DURATION: Final = timedelta(days=366)
+"""A later end is probably a typo. A mode can also have no end."""
+_MAX_TRIES: Final = 2 * MAX_SCRIPTS
+"""Each conflict means that another writer has succeeded."""
+
+
+class Change(NamedTuple):
+    """The slot after `change_requests`, and its record before and after."""
+
+    slot: Node
+    before: StoredRequests
+    after: StoredRequests
+
+
+def change_requests(actor: Actor, slot: Node, change: Callable[[Node, StoredRequests], StoredRequests]) -> Change:
+    """Apply a function to the slot's stored requests. After a conflict, it is applied to the other writer's result.
+
+    Raises:
+        ActionError: The slot was replaced, or kept changing.
+        ApiError: A request failed.
+    """
+    for _ in range(_MAX_TRIES):
+        current = actor.client.get(Node, slot.name, slot.namespace)
+        if current.uid != slot.uid or current.deleting:
+            raise ActionError(f'machine "{slot.name}" was deleted. Try again if it has been created again.')
+        claims = claims_of(current, list_claims_for_slots(actor.client, slot.namespace, {slot.name}))
+        before = current_requests(current, claims, actor.clock.now())
+        after = change(current, before)
+        if after == before and not why_unreadable(current):
+            return Change(current, before, after)
+        # With the new requests, the record may have to name the active claim.
+        after = current_requests(current, claims, actor.clock.now(), after)
+        with suppress(ConflictError):
+            return Change(
+                patch_metadata(actor.client, current, {"annotations": after.changes_to(current)}), before, after
+            )
+    raise ActionError(f"the requests of {slot.name} keep changing. Try again.")
+
+
+def set_on(actor: Actor, slot: Node, until: datetime | None) -> Outcome:
+    """Keep the machine on until a time, or for None until its mode is changed. This replaces the earlier mode.
+
+    Raises:
+        ActionError: A reclaim, a kill switch or a power cut forbids a power-on.
+    """
+    return _set_on(actor, slot, lambda *_: On(until, actor.recorded_name))
+
+
+def wake_until(actor: Actor, slot: Node, until: datetime) -> Outcome:
+    """Keep the machine on at least until a time. Unlike `set_on`, this never replaces *off* or shortens *on*.
+
+    Raises:
+        ActionError: As for `set_on`, or the mode is *off*.
+    """
+
+    def longest(current: Node, record: StoredRequests) -> On:
+        if obstacle := why_kept_off(current, actor.clock.now()) or why_unreadable(current):
+            raise ActionError(obstacle)
+        return record.on if record.on and not record.on.is_over(until) else On(until, actor.recorded_name)
+
+    return _set_on(actor, slot, longest)
+
+
+def _set_on(actor: Actor, slot: Node, choose: Callable[[Node, StoredRequests], On]) -> Outcome:
+    check_may_power_on(actor, slot)
+    change = change_requests(
+        actor, slot, lambda current, record: with_retry(current, replace(record, on=choose(current, record), off=None))
+    )
+    until = change.after.on.until if change.after.on else None
+    outcome = _report(actor, change, f"on {_describe_end(actor, until)}")
+    cut = find_power_cut(find_pool(actor.client, slot))
+    outcome.warn(_operator_warning(actor, slot, until) or (cut.message if cut else ""))
+    if slot.spec.unsupported_reason:
+        problem = f"{slot.spec.unsupported_reason}. {UNREADABLE_FIX}"
+        outcome.warn(f"the operator does not power {slot.name} on or off: {problem}.")
+    if not outcome.warnings:
+        hosts = f" after {', '.join(slot.spec.depends_on)}" if slot.spec.depends_on else ""
+        is_up = slot.status.display_status in {DisplayStatus.ON, DisplayStatus.STARTING}
+        outcome.messages.append(f"{slot.name} {'stays on' if is_up else f'will be powered on{hosts}'}")
+    return outcome
+
+
+def with_retry(slot: Node, record: StoredRequests) -> StoredRequests:
+    """Return the record for a user's new request, which resets the backoff and the count of failed boots."""
+    last = slot.status.last_claim
+    if last is None or last.phase is not ClaimPhase.FAILED:
+        return replace(record, retry_after_claim="")
+    # The next attempt may already have begun. Its claim is then the latest.
+    return replace(record, retry_after_claim=record.claim_uid or last.uid)
+
+
+def check_may_power_on(actor: Actor, slot: Node) -> None:
+    """Raise ActionError if a reclaim, a kill switch or a power cut would overrule a user's request."""
+    # The slot's phase alone lags behind a return.
+    reclaim = find_reclaim(actor.client, slot) if slot.status.phase is SlotPhase.RECLAIMED else None
+    if reclaim is not None and not reclaim.deleting:
+        raise ActionError(f"{slot.name} cannot be powered on: it is reclaimed. Return it first.")
+    closed = find_closed_schedule(actor.client, slot, actor.clock.now())
+    if closed is not None and closed.kill_switch:
+        raise ActionError(f"{slot.name} cannot be powered on: {closed.explanation.rstrip('.')}.")
+    if rejection := why_claim_rejected(slot, find_pool(actor.client, slot)):
+        raise ActionError(rejection)
+
+
+def set_auto(actor: Actor, slot: Node, *, ends_setup: bool = True) -> Outcome:
+    """Let the machine follow its other requests, and list them.
+
+    `ends_setup` also ends an adoption and the wait for a power test. Use it only if a person has named this machine,
+    because an untested machine may never power on again.
+    """
+
+    def clear(_: Node, record: StoredRequests) -> StoredRequests:
+        record = replace(record, on=None, off=None)
+        return replace(record, adopted=False, untested=False) if ends_setup else record
+
+    change = change_requests(actor, slot, clear)
+    outcome = _report(actor, change, "auto")
+    if remaining := _remaining_requests(actor, change):
+        outcome.messages.append(f"{slot.name} is requested by {'; '.join(remaining)}")
+    elif change.slot.status.phase is SlotPhase.OFF:
+        outcome.messages.append(f"{slot.name} stays off until a pod, a schedule or a user requests it")
+    elif change.slot.status.phase is not SlotPhase.RECLAIMED:
+        pool = find_pool(actor.client, slot)
+        caveat = ", unless it runs pods" if not slot.spec.probe and pool and pool.reports_connected_autoscaler else ""
+        outcome.messages.append(f"{slot.name} will be {describe_power_off(slot, by_user=False)}{caveat}")
+        outcome.messages += _known_use(change.slot)
+    outcome.warn(_operator_warning(actor, slot))
+    return outcome
+
+
+def _remaining_requests(actor: Actor, change: Change) -> list[str]:
+    """Describe the requests after a change. The slot's status may not show the stored ones yet."""
+    record, reported = change.after, change.slot.status.requests
+    stored = (
+        *(MachineRequest(SCRIPT, script.by) for key, script in record.scripts.items() if key != ENDED_SCRIPTS),
+        *([MachineRequest(ADOPTION)] if record.adopted else ()),
+        *([MachineRequest(POWER_TEST, "not run yet")] if record.untested else ()),
+    )
+    entries = (
+        *(request.to_status() for request in stored),
+        *(entry for entry in reported if SOURCES.get(entry.source) not in {*FROM_USERS, ADOPTION}),
+    )
+    # The mode that has just been replaced may be what overrules a source.
+    overruled = {entry.source for entry in reported if entry.overruled_by and change.before.off == record.off}
+    return [describe_request(entry, actor.format_time) for entry in entries if entry.source not in overruled]
+
+
+def set_off(actor: Actor, slot: Node, until: datetime | None, *, force: bool = False) -> Outcome:
+    """Keep the machine off until a time, or for None until its mode is changed. This replaces the earlier mode.
+
+    With `force`, the shutdown of the current boot ignores use and mounts, and deletes pods that cannot be evicted.
+    """
+    now = actor.clock.now().replace(microsecond=0)
+    off = Off(until, actor.recorded_name, set_at=now, forced_at=now if force else None)
+    change = change_requests(actor, slot, lambda _, record: replace(record, on=None, off=off))
+    outcome = _report(actor, change, f"off {_describe_end(actor, until)}")
+    outcome.messages.append(f"nothing will wake {slot.name} until then, not even a pod or a schedule")
+    if is_wake_only(slot):
+        outcome.warn(f'for {slot.name}, off only means "do not wake", because it has no shutdown.')
+    elif reason := why_stays_on(slot):
+        outcome.warn(f"the operator does not power {slot.name} off, because {reason}.")
+    elif find_reclaim(actor.client, slot) is not None:
+        outcome.warn(f"{slot.name} is reclaimed, so the operator does not power it off until it is returned.")
+    elif change.slot.status.phase is not SlotPhase.OFF:
+        pods = "; pods that cannot be evicted are deleted" if force and not slot.spec.probe else ""
+        outcome.messages.append(f"{slot.name} will be {describe_power_off(slot, force=force)}{pods}")
+        dependents = [entry for entry in change.slot.status.requests if entry.source == DEPENDENCY.call]
+        outcome.messages += [f"it waits for {describe_request(entry)}" for entry in dependents]
+        outcome.messages += [] if force else _known_use(change.slot)
+    if change.after.scripts.keys() - {ENDED_SCRIPTS}:
+        outcome.warn(f"a command that needs {slot.name} is still running, and does not keep it on.")
+    outcome.warn(_operator_warning(actor, slot))
+    return outcome
+
+
+def _known_use(slot: Node) -> list[str]:
+    record = ActivityRecord.read(slot)
+    is_known = record.recently_used and record.answer in USE_ANSWERS
+    return [f"it waits for this use to end: {sanitize_message(record.message)}"] if is_known else []
+
+
+def _describe_end(actor: Actor, until: datetime | None) -> str:
+    if until is None:
+        return "until you change its mode"
+    return f"until {actor.format_time(until)} (in {format_time_span(until - actor.clock.now())})"
+
+
+def _report(actor: Actor, change: Change, mode: str) -> Outcome:
+    """Return the outcome of a new mode, which names the mode that it has replaced."""
+    old, new = change.before.on or change.before.off, change.after.on or change.after.off
+    replaced = f". Before, it was {old.describe(actor.format_time)}" if old and old != new else ""
+    return Outcome([f"{change.slot.name} is set to {mode}{replaced}"], written=change.slot)
+
+
+def _operator_warning(actor: Actor, slot: Node, until: datetime | None = None) -> str:
+    return unreconciled_slots_warning(actor.client, [slot], slot.namespace) or frozen_pool_warning(actor, slot, until)

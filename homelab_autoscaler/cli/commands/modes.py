@@ -1,0 +1,323 @@
+"""The commands `on`, `off` and `auto`, which set the mode of machines, and `run`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from homelab_api.meta import parse_duration
+from homelab_api.v2alpha1 import DisplayStatus, Group, Node, SlotCondition, SlotHealth, SlotPhase
+from homelab_autoscaler.actions import modes
+from homelab_autoscaler.actions.times import parse_future_time
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, POWER_TEST, current_sources, describe_requester
+from homelab_autoscaler.cli import child_process, script
+from homelab_autoscaler.cli.app import single_command_app
+from homelab_autoscaler.cli.connection import (
+    ContextOption,
+    KubeconfigOption,
+    NamespaceOption,
+    complete_machines,
+    complete_pools,
+    open_cluster,
+)
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.help import WrapperCommand
+from homelab_autoscaler.cli.wait import (
+    DEFAULT_TIMEOUT,
+    Goal,
+    TimeoutOption,
+    actor_for,
+    apply_to_each,
+    machine_goal,
+    print_outcome,
+    ready_goal,
+    wait_seconds,
+)
+from homelab_autoscaler.lifecycle.rules.standalone import LEFT_ON
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
+from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.slot.requests import StoredRequests, find_keep_off
+from homelab_autoscaler.views.machine import find_machine
+from homelab_autoscaler.views.power_off import why_stays_on
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.actions.base import Actor
+    from homelab_autoscaler.cli.cluster import Cluster
+    from homelab_autoscaler.views.machine import MachineObjects
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+_LASTING_CONDITIONS = frozenset({SlotCondition.NEEDS_HUMAN, SlotCondition.INVALID_SLOT, SlotCondition.PROTECTED})
+_REACTION_TIME = timedelta(seconds=10)
+"""For this long after a command, the status may still show a problem that the command has ended."""
+
+MachinesArgument = Annotated[
+    list[str] | None,
+    typer.Argument(metavar="[MACHINE]...", help="Names of the machines.", autocompletion=complete_machines),
+]
+PoolOption = Annotated[
+    str | None,
+    typer.Option("--pool", metavar="POOL", help="Act on all machines of this pool.", autocompletion=complete_pools),
+]
+ForOption = Annotated[
+    str | None, typer.Option("--for", metavar="DURATION", help="Return to auto after this time, for example 2h.")
+]
+UntilOption = Annotated[
+    str | None, typer.Option(metavar="TIME", help="Return to auto at this local time (18:00) or RFC 3339 timestamp.")
+]
+
+
+def on(
+    machines: MachinesArgument = None,
+    *,
+    pool: PoolOption = None,
+    duration: ForOption = None,
+    until: UntilOption = None,
+    wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are ready, and show progress.")] = False,
+    timeout: TimeoutOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
+) -> None:
+    """Power on machines and keep them on, even if they are idle or outside their schedule.
+
+    This replaces the earlier mode. Without --for or --until, it lasts until you run `auto` or `off`. If a machine goes
+    down or a boot fails, the operator tries again.
+
+    Examples:
+        # Power on a machine and wait until it is ready
+        homelab-autoscaler on mini-1 --wait
+
+        # Keep two machines on for two hours
+        homelab-autoscaler on mini-1 mini-2 --for 2h
+
+        # Power on a whole pool for an upgrade
+        homelab-autoscaler on --pool rack --for 3h --wait
+    """
+    _check_targets(machines, pool)
+    seconds = wait_seconds(timeout, wait=wait)
+    with open_cluster(kubeconfig, context, namespace) as cluster:
+        slots, actor = _find_slots(cluster, machines, pool), _named_actor(cluster)
+        end = _parse_end(duration, until, cluster.clock.now())
+
+        def set_on(slot: Node) -> Goal:
+            outcome = modes.set_on(actor, slot, end)
+            print_outcome(outcome)
+            assert isinstance(outcome.written, Node)
+            return ready_goal(cluster, outcome.written)
+
+        apply_to_each(cluster, slots, set_on, seconds, undo="auto")
+
+
+def off(
+    machines: MachinesArgument = None,
+    *,
+    pool: PoolOption = None,
+    duration: ForOption = None,
+    until: UntilOption = None,
+    force: Annotated[
+        bool, typer.Option("--force", help="Do not wait for use or PodDisruptionBudgets. Can lose data.")
+    ] = False,
+    wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are off, and show progress.")] = False,
+    timeout: TimeoutOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
+) -> None:
+    """Drain and power off machines once they are not in use, and let nothing wake them.
+
+    This replaces the earlier mode. Without --for or --until, it lasts until you run `auto` or `on`. For a machine
+    without a shutdown, it only means "do not wake".
+
+    Examples:
+        # Keep a machine off for the night
+        homelab-autoscaler off gpu-1 --until 07:00
+
+        # Power off a machine whose drain is blocked
+        homelab-autoscaler off mini-1 --force
+    """
+    _check_targets(machines, pool)
+    if pool and force:
+        raise UsageError("--pool and --force cannot be used together. Name the machines that you want to force off.")
+    seconds = wait_seconds(timeout, wait=wait)
+    with open_cluster(kubeconfig, context, namespace) as cluster:
+        slots, actor = _find_slots(cluster, machines, pool), _named_actor(cluster)
+        end = _parse_end(duration, until, cluster.clock.now())
+
+        def set_off(slot: Node) -> Goal:
+            print_outcome(modes.set_off(actor, slot, end, force=force))
+            return machine_goal(slot, "off", partial(_is_off, cluster.clock.now()))
+
+        apply_to_each(cluster, slots, set_off, seconds, undo="auto")
+
+
+def auto(
+    machines: MachinesArgument = None,
+    *,
+    pool: PoolOption = None,
+    wait: Annotated[
+        bool, typer.Option("--wait", help="Wait until the machines are off or stay on for another reason.")
+    ] = False,
+    timeout: TimeoutOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
+) -> None:
+    """Let pods, schedules and running commands decide when machines are on. This is the default mode.
+
+    The command lists what still requests each machine. If nothing does, the machine is powered off once it is not in
+    use. For machines that you name, it also ends the requests that keep a new machine on: its adoption, and the wait
+    for its first power test.
+
+    Examples:
+        # End `on` or `off` for two machines
+        homelab-autoscaler auto mini-1 mini-2
+
+        # Return a pool to normal after an upgrade
+        homelab-autoscaler auto --pool rack
+    """
+    _check_targets(machines, pool)
+    seconds = wait_seconds(timeout, wait=wait)
+    with open_cluster(kubeconfig, context, namespace) as cluster:
+
+        def set_auto(slot: Node) -> Goal:
+            print_outcome(modes.set_auto(actor_for(cluster), slot, ends_setup=not pool))
+            return _settled_goal(slot, cluster.clock.now())
+
+        apply_to_each(cluster, _find_slots(cluster, machines, pool), set_auto, seconds)
+
+
+def run(
+    machines: Annotated[
+        list[str], typer.Argument(metavar="MACHINE...", help="Names of the machines.", autocompletion=complete_machines)
+    ],
+    *,
+    command: Annotated[list[str] | None, typer.Option(hidden=True)] = None,
+    timeout: Annotated[
+        str, typer.Option(metavar="DURATION", help="How long to wait until the machines are ready.")
+    ] = DEFAULT_TIMEOUT,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
+) -> None:
+    """Power on machines, run COMMAND on your computer when they are ready, and exit with its code.
+
+    The machines stay on until one minute after COMMAND ends, or longer for other requests. Their mode does not change.
+    If a machine is set to off or does not become ready, COMMAND is not run and the exit code is 1. If COMMAND is not
+    found, it is 127.
+
+    Examples:
+        # Keep a machine on during a backup
+        homelab-autoscaler run nas -- rsync -a /data/ nas:/backup/
+    """
+    if not command:
+        raise UsageError('give a command after "--", for example: homelab-autoscaler run nas -- ./backup.sh')
+    seconds = wait_seconds(timeout, wait=True) or 0
+    child_process.check_executable(command[0])
+    with open_cluster(kubeconfig, context, namespace) as cluster:
+        raise typer.Exit(script.run(cluster, _find_slots(cluster, machines, None), command, seconds))
+
+
+def _check_targets(machines: list[str] | None, pool: str | None) -> None:
+    if bool(machines) == bool(pool):
+        raise UsageError("give either the names of machines or --pool POOL")
+
+
+def _find_slots(cluster: Cluster, machines: list[str] | None, pool: str | None) -> list[Node]:
+    """Return the slots of the pool, or else those with the given names.
+
+    Raises:
+        CommandError: A name does not exist, or the pool is empty.
+    """
+    if pool is None:
+        return [cluster.find(Node, name) for name in machines or ()]
+    group = cluster.find(Group, pool)
+    slots = [slot for slot in cluster.client.list(Node, group.namespace).items if slot.group == pool]
+    if not slots:
+        raise CommandError(f'pool "{pool}" has no machines. Run `{cluster.command("init")}` to add one.')
+    return slots
+
+
+def _parse_end(duration: str | None, until: str | None, now: datetime) -> datetime | None:
+    """Return the end set by `--for` or `--until`, or None if neither flag is given.
+
+    Raises:
+        UsageError: Both flags are given, or `--for` is not a duration.
+        InvalidInputError: The time is malformed, in the past or more than a year away.
+    """
+    if duration is not None and until is not None:
+        raise UsageError("--for and --until cannot be used together")
+    if until is not None:
+        return parse_future_time("--until", until, now, modes.MAX_DURATION)
+    if duration is None:
+        return None
+    try:
+        parse_duration(duration)  # Unlike `--until`, this flag accepts only a duration.
+    except ValueError as error:
+        raise UsageError(f"--for: {error}") from error
+    return parse_future_time("--for", duration, now, modes.MAX_DURATION)
+
+
+def _named_actor(cluster: Cluster) -> Actor:
+    """Return the actor with the name under which the API server knows the user, if it tells."""
+    try:
+        name = cluster.client.create_json(SelfSubjectReview, {}, namespace=None).status.user_info.username
+    except ApiError:
+        name = ""
+    return replace(actor_for(cluster), name=name)
+
+
+def _settled_goal(slot: Node, changed_at: datetime) -> Goal:
+    """Return the goal that the operator has seen *auto*, and the machine is off or stays on for another reason."""
+    reason = why_stays_on(slot, by_user=False)
+
+    def is_reached(machine: MachineObjects) -> bool:
+        claim, record = machine.claim, StoredRequests.read(machine.slot)
+        if claim is not None and claim.wants_machine:
+            exists = {
+                MANUAL: record.on,
+                ADOPTION: record.adopted,
+                POWER_TEST: record.untested or is_under_test(machine.slot),
+            }
+            is_current = all(exists.get(source, True) for source in current_sources(claim))
+            return is_current and any(not entry.overruled_by for entry in machine.slot.status.requests)
+        return claim is None if reason else _is_off(changed_at, machine)
+
+    def describe(snapshot: PoolSnapshot) -> str:
+        machine = find_machine(snapshot, slot.namespace, slot.name)
+        if machine and machine.claim:
+            return f"still requested by {describe_requester(machine.claim)}"
+        return f"not requested. It is not powered off, because {reason}" if reason else "off"
+
+    return replace(machine_goal(slot, "off", is_reached), describe=describe)
+
+
+def _is_off(changed_at: datetime, machine: MachineObjects) -> bool:
+    """Return whether the machine is off and its claims are finished. `changed_at` is the time of the user's command.
+
+    Raises:
+        CommandError: The machine stays on until a user acts.
+    """
+    if machine.claim is not None and machine.claim.wants_machine and not find_keep_off(machine.slot, machine.at):
+        raise CommandError(f"it is now requested by {describe_requester(machine.claim)}")
+    status = machine.slot.status
+    if status.display_status is DisplayStatus.RECLAIMED:
+        raise CommandError("it is reclaimed, so it stays on")
+    if machine.observation.is_running and (reason := why_stays_on(machine.slot)):
+        raise CommandError(f"it stays on, because {reason}")
+    for condition in (*status.conditions, *(machine.claim.status.conditions if machine.claim else ())):
+        is_lasting = condition.type in _LASTING_CONDITIONS or condition.reason == LEFT_ON
+        if is_lasting and condition.status == "True" and machine.at >= changed_at + _REACTION_TIME:
+            raise CommandError(condition.message)
+    is_off = status.phase is SlotPhase.OFF and status.health is SlotHealth.OFFLINE
+    return is_off and not any(other.holds_machine for other in machine.claims)
+
+
+on_app, off_app, auto_app = map(single_command_app, (on, off, auto))
+run_app = single_command_app(run, WrapperCommand)

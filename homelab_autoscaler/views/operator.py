@@ -1,0 +1,47 @@
+"""Tells from the leader Lease whether the operator is running. Every authenticated user may list that Lease."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.core import Lease
+from homelab_autoscaler.install.permissions import LEADER_LEASE
+from homelab_autoscaler.runtime import ForbiddenError
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime import Client, Clock
+
+MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
+OPERATOR_STOPPED: Final = (
+    "the operator is not running, so no machine is powered on or off, and statuses are outdated. Run "
+    "`homelab-autoscaler doctor` for details"
+)
+
+
+def why_operator_stopped(client: Client, clock: Clock) -> str:
+    """Return a warning if the operator is known to have stopped, or "".
+
+    Raises:
+        ApiError: The request failed for another reason than a missing permission.
+    """
+    try:
+        leases = client.list(Lease, field_selector=f"metadata.name={LEADER_LEASE}").items
+    except ForbiddenError:
+        return ""
+    return OPERATOR_STOPPED if have_expired(leases, clock.now()) else ""
+
+
+def have_expired(leases: Sequence[Lease], now: datetime) -> bool:
+    """Return whether there are Leases and none is held. An operator without leader election has no Lease."""
+    return bool(leases) and not any(is_lease_held(lease, now) for lease in leases)
+
+
+def is_lease_held(lease: Lease, now: datetime) -> bool:
+    """Return whether the Lease has a holder and has not expired."""
+    if not lease.spec.holder_identity or lease.spec.renew_time is None:
+        return False
+    return now <= lease.spec.renew_time + timedelta(seconds=lease.spec.lease_duration_seconds or 0) + MAX_CLOCK_SKEW
