@@ -48,7 +48,7 @@ def machine_report(
     slot = machine.slot
     claim = machine.claim
     slot_schedules = SlotSchedules(schedule_cache)
-    summary = summarize_slot(machine, settings)
+    summary = summarize_slot(machine, slot_schedules, settings)
     schedule = effective_schedule(machine.schedules)
     claim_conditions = claim.status.conditions if claim else ()
     blockers = blocking_conditions(slot, SlotCondition, [*claim_conditions, *slot.status.conditions])

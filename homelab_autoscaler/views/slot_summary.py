@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import DisplayStatus, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
@@ -61,13 +63,18 @@ class SlotSummary:
 
 def summarize_slots(snapshot: PoolSnapshot) -> list[SlotSummary]:
     """Return one row per slot, sorted by namespace, pool and name."""
-    return [summarize_slot(machine) for machine in group_by_slot(snapshot)]
+    slot_schedules = SlotSchedules(ScheduleStateCache())
+    return [summarize_slot(machine, slot_schedules) for machine in group_by_slot(snapshot)]
 
 
-def summarize_slot(machine: MachineObjects, settings: Settings = _DEFAULT_SETTINGS) -> SlotSummary:
-    """Return the row for one slot."""
+def summarize_slot(
+    machine: MachineObjects, slot_schedules: SlotSchedules, settings: Settings = _DEFAULT_SETTINGS
+) -> SlotSummary:
+    """Return the row for one slot. `slot_schedules` finds when the next window opens."""
     slot, claim = machine.slot, machine.claim
     mode, mode_until = current_mode(slot, machine.at)
+    waits_for_window = slot.status.display_status is DisplayStatus.OFF and mode is Mode.AUTO
+    closed = slot_schedules.find_closed(machine.schedules, machine.at) if waits_for_window else None
     has_read = machine.has_read(NodeClaim, CoreNode)
     return SlotSummary(
         slot=slot.name,
@@ -80,7 +87,7 @@ def summarize_slot(machine: MachineObjects, settings: Settings = _DEFAULT_SETTIN
         claim_deleting=claim is not None and claim.deleting,
         requester=describe_requester(claim) if claim else "",
         since=slot.status.display_status_since,
-        reason=reported_reason(slot),
+        reason=closed.explanation if closed and not slot.status.requests else reported_reason(slot),
         idle=idle_report(claim, machine.group),
         wake_backoff_until=max(backoff_ends(slot, machine.at).values(), default=None),
         maintenance=maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None,

@@ -125,12 +125,12 @@ def test_pool_stays_synced_through_a_power_cycle_a_keep_off_and_a_reclaim(argo, 
     argo.add_pools(name)
 
     with stays_synced_and_never_degraded(argo, name, "pool", "slot"):
-        run_and_sync(argo, name, "unclaim --wait", power="off")
-        run_and_sync(argo, name, "claim --wait", power="up")
-        run_and_sync(argo, name, "keep-off --wait", power="off")
+        run_and_sync(argo, name, "auto --wait", power="off")
+        run_and_sync(argo, name, "on --wait", power="up")
+        run_and_sync(argo, name, "off --wait", power="off")
         assert StoredRequests.read(world.pool().slot(name)).off
-        run_and_sync(argo, name, "keep-off --undo", power="off")
-        run_and_sync(argo, name, "claim --wait", power="up")
+        run_and_sync(argo, name, "auto", power="off")
+        run_and_sync(argo, name, "on --wait", power="up")
         run_and_sync(argo, name, "reclaim --yes --wait", power="up")
         assert not world.client.get(NodeReclaim, name, POOLS_NAMESPACE).deleting
         run_and_sync(argo, name, "return --wait", power="up")
@@ -152,8 +152,8 @@ def test_schedule_stays_synced_through_a_keep_off_and_a_reclaim(argo, world, nam
     argo.add_pools(name, *sync_options)
 
     with stays_synced_and_never_degraded(argo, name, "pool", "slot", "scheduledmachine"):
-        run_and_sync(argo, name, "keep-off --wait", power="off")
-        run_and_sync(argo, name, "keep-off --undo", power="up")
+        run_and_sync(argo, name, "off --wait", power="off")
+        run_and_sync(argo, name, "auto", power="up")
         run_and_sync(argo, name, "reclaim --yes --wait", power="up")
         assert not is_enabled()
         run_and_sync(argo, name, "return --wait", power="up")
@@ -172,11 +172,11 @@ def test_broken_slot_is_degraded_until_git_fixes_it(argo, world, name):
     argo.push(name)
     argo.until_health(name, "Healthy")
 
-    world.shell(f"homelab-autoscaler unclaim {name} --wait")
+    world.shell(f"homelab-autoscaler auto {name} --wait")
     slot["spec"]["power"]["redfish"]["system"] = "missing"
     write(argo, name, group, slot)
     argo.push(name)
-    world.shell(f"homelab-autoscaler claim {name}")
+    world.shell(f"homelab-autoscaler on {name}")
     argo.until_health(name, "Degraded")
     health = {entry["kind"]: entry["health"]["status"] for entry in argo.status(name)["resources"]}
     assert health == {"Group": "Healthy", "Node": "Degraded"}

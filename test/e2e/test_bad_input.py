@@ -51,7 +51,7 @@ def test_failed_script_shows_its_log_only_if_it_mounts_no_secret(lab, create_slo
     create_slot(body)
     lab.until_phase(name, "off")
 
-    result = lab.cli("claim", name, "--wait", check=False)
+    result = lab.cli("on", name, "--wait", check=False)
     error = result.stderr
     assert result.returncode == 1
     assert f"{name} is not ready: its claim failed (StartupJobFailed)" in error

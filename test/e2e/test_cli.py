@@ -50,7 +50,7 @@ def test_misspelled_name_gets_a_suggestion_and_no_machine_is_claimed(lab):
 
     earlier_claims = claim_uids()  # Other tests share this cluster.
 
-    result = lab.cli("claim", "rack-1", "rakc-2", check=False)
+    result = lab.cli("on", "rack-1", "rakc-2", check=False)
 
     assert result.returncode == 1
     assert 'machine "rakc-2" not found. Did you mean "rack-2"' in result.stderr
@@ -58,11 +58,11 @@ def test_misspelled_name_gets_a_suggestion_and_no_machine_is_claimed(lab):
 
 
 def test_claim_and_unclaim_wait_for_all_machines(lab):
-    claimed = lab.cli("claim", "rack-1", "rack-2", "--wait")
+    claimed = lab.cli("on", "rack-1", "rack-2", "--wait")
     assert "rack-1  Booting: " in claimed.stdout
     assert statuses(lab) == {"rack-1": "Ready", "rack-2": "Ready", "rack-3": "Off"}
 
-    released = lab.cli("unclaim", "rack-3", "rack-1", "rack-2", "--wait", check=False)
+    released = lab.cli("auto", "rack-3", "rack-1", "rack-2", "--wait", check=False)
     assert released.returncode == 1
     assert "rack-3 is not claimed" in released.stderr
     assert set(statuses(lab).values()) == {"Off"}
@@ -72,15 +72,15 @@ def test_claim_and_unclaim_wait_for_all_machines(lab):
 
 def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     lab.cli("freeze", "--for", "1h", "--reason", "new breaker", "--wait")
-    result = lab.cli("claim", "rack-3", "--timeout", "3s", check=False)
+    result = lab.cli("on", "rack-3", "--timeout", "3s", check=False)
     assert result.returncode == 1
     (error,) = [line for line in result.stderr.splitlines() if line.startswith("Error: timed out")]
     assert "pool rack is frozen until" in error
     assert "new breaker" in result.stderr
 
     lab.cli("unfreeze", "rack", "--wait")
-    lab.cli("claim", "rack-3", "--wait")
-    lab.cli("unclaim", "rack-3", "--wait")
+    lab.cli("on", "rack-3", "--wait")
+    lab.cli("auto", "rack-3", "--wait")
     lab.assert_healthy()
 
 
@@ -97,7 +97,7 @@ def answer_reclaim(lab, answer):
 
 
 def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
-    lab.cli("claim", "rack-1", "--wait")
+    lab.cli("on", "rack-1", "--wait")
     pod_spec = {"nodeName": "rack-1", "containers": [{"name": "db", "image": "db"}]}
     lab.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": pod_spec})
 
@@ -126,7 +126,7 @@ def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
     ("line", "expected"),
     [
         ("unf", ["unfreeze"]),
-        ("claim rack-1 --wa", ["--wait"]),
+        ("on rack-1 --wa", ["--wait"]),
         ("-n default freeze r", ["rack"]),
         ("--kubeconfig /missing claim r", []),
     ],
@@ -146,8 +146,8 @@ def test_bash_completes_commands_flags_and_names(lab, line, expected):
 @pytest.mark.usefixtures("installed_scripts")
 def test_kubectl_plugin_runs_completes_and_names_itself(lab):
     assert "rack-2" in lab.kubectl("homelab", "status", "-n", "default").stdout
-    help_text = lab.kubectl("homelab", "claim", "--help").stdout
+    help_text = lab.kubectl("homelab", "on", "--help").stdout
     assert "kubectl homelab claim mini-1" in help_text
     assert "homelab-autoscaler" not in help_text
-    assert "`kubectl homelab explain rack-2`" in lab.kubectl("homelab", "unclaim", "rack-2", check=False).stderr
-    assert lab.kubectl("__complete", "homelab", "claim", "").stdout.split() == ["rack-1", "rack-2", "rack-3", ":4"]
+    assert "`kubectl homelab explain rack-2`" in lab.kubectl("homelab", "auto", "rack-2", check=False).stderr
+    assert lab.kubectl("__complete", "homelab", "on", "").stdout.split() == ["rack-1", "rack-2", "rack-3", ":4"]

@@ -62,14 +62,14 @@ def test_names_are_found_in_any_namespace_and_ambiguous_ones_change_nothing(clus
     energy = json.loads(cluster.cli("energy", "-o", "json").stdout)
     assert [f"{row['namespace']}/{row['name']}" for row in energy["machines"]] == everything
 
-    for ambiguous in (["claim", "rack-1", "rack-2"], ["freeze", "--for", "1h"]):
+    for ambiguous in (["on", "rack-1", "rack-2"], ["freeze", "--for", "1h"]):
         result = cluster.cli(*ambiguous, check=False)
         assert result.returncode == 2
         assert "attic, garage. Select one with --namespace." in result.stderr
     assert not claimed(cluster, "attic")
     assert not is_frozen(cluster, "attic")
 
-    cluster.cli("claim", "rack-3")
+    cluster.cli("on", "rack-3")
     assert claimed(cluster, "garage") == ["rack-3"]
 
     cluster.kubectl("config", "set-context", "--current", "--namespace=garage")

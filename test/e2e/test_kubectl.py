@@ -10,10 +10,10 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 @pytest.fixture
 def claimed(lab, wait_until):
     """The name of a ready manual claim for rack-1. The machine is powered off after the test."""
-    lab.cli("claim", "rack-1", "--wait")
+    lab.cli("on", "rack-1", "--wait")
     (claim,) = lab.get("nodeclaims")
     yield claim["metadata"]["name"]
-    lab.cli("unclaim", "rack-1", check=False)
+    lab.cli("auto", "rack-1", check=False)
     lab.until_phase("rack-1", "off")
     wait_until(lambda: not lab.get("nodeclaims"))
 
@@ -49,7 +49,7 @@ def test_kubectl_status_and_explain_show_state_and_reason(lab, claimed, wait_unt
     text = " ".join(lab.cli("explain", "rack-1", "-v").stdout.split())
     assert text.startswith("rack-1 is on and ready because a user requested it.")
     assert f"{claimed} is ready, source Manual, attempt 1" in text
-    assert "homelab-autoscaler unclaim rack-1" in text
+    assert "homelab-autoscaler auto rack-1" in text
     lab.assert_healthy()
 
 

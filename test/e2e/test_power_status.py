@@ -34,7 +34,7 @@ def test_power_status_queries_device_without_changing_power(bare_sandbox, wait_u
     assert "GET /redfish" not in lab.kubectl("get", "slots,events,jobs,pods", "-o", "json").stdout
     assert lab.commands("rack-1") == []
 
-    lab.cli("claim", "rack-1")
+    lab.cli("on", "rack-1")
     lab.until_phase("rack-1", "ready")
     assert [row["power"] for row in json.loads(lab.cli("power", "status", "-o", "json").stdout)] == ["on"]
     wait_until(lambda: "power: 'on'" in lab.cli("power", "status", "--no-probe", "-o", "yaml").stdout)
@@ -111,7 +111,7 @@ def test_password_that_a_device_echoes_is_shown_nowhere(bare_sandbox, tmp_path):
         (tmp_path / "url").write_text(receiver.url)
         lab.start_manager("--max-attempts=1", f"--notify-url-file={tmp_path}/url", f"--web-address=127.0.0.1:{port}")
         lab.until_phase("rack-1", "off")
-        lab.cli("claim", "rack-1")
+        lab.cli("on", "rack-1")
         outputs = {"notification": receiver.next().body.decode()}
         for command in ("power test rack-1 --yes", "power status --debug"):
             done = lab.cli_process(*command.split(), check=False)

@@ -52,7 +52,7 @@ def test_power_test_completes(lab):
 @pytest.mark.exhaustive
 def test_claim_does_not_send_ctrl_c_to_its_command(lab):
     """Windows has already sent it, and Python cannot send it there."""
-    assert lab.run(*CLI, "claim", "rack-2", "--", sys.executable, "-c", PRESS_CTRL_C, check=False).returncode == 7
+    assert lab.run(*CLI, "run", "rack-2", "--", sys.executable, "-c", PRESS_CTRL_C, check=False).returncode == 7
 
 
 @pytest.mark.exhaustive

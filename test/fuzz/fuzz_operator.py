@@ -25,9 +25,9 @@ from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import parse_claim_provider_id
 from homelab_autoscaler.lifecycle.jobs.pod_problems import problem_from_status
-from homelab_autoscaler.lifecycle.status.observed_power import stable_message
 from homelab_autoscaler.lifecycle.rules.annotation_repair import find_repairs
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
+from homelab_autoscaler.lifecycle.status.observed_power import stable_message
 from homelab_autoscaler.notifications.notification import NotificationFormat
 from homelab_autoscaler.notifications.receiver import NotificationReceiver
 from homelab_autoscaler.power.result import PowerResult

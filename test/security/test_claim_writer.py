@@ -109,12 +109,12 @@ def test_writer_powers_only_the_named_machine_and_waits_for_the_drain(cluster, p
     tenant = cluster.tenant("claim-tenant")
     pod = cluster.run_pod(tenant, f"node-{slot}", "protected")
     cluster.forbid_evictions(tenant)
-    assert "released" in cluster.command(writer, "unclaim", slot)
+    assert "is set to auto" in cluster.command(writer, "auto", slot)
     pool.until("the drain is blocked", lambda: "PodDisruptionBudget" in str(pool.slot(slot).status.conditions))
-    assert "Grant the RBAC verb" in cluster.command(writer, "unclaim", slot, "--force")
+    assert "Grant the RBAC verb" in cluster.command(writer, "off", slot, "--force")
     assert cluster.commands(slot) == ["on"]
 
     cluster.plane.client.delete(pod, {"gracePeriodSeconds": 0})
     pool.until("the machine is off", lambda: cluster.commands(slot) == ["on", "off"])
-    assert "is claimed until" in cluster.command(writer, "claim", other, "--for=1h")
-    assert "released" in cluster.command(writer, "unclaim", other)
+    assert "is set to on until" in cluster.command(writer, "on", other, "--for=1h")
+    assert "is set to auto" in cluster.command(writer, "auto", other)

@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim, Pod
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.claims import keep_off
+from homelab_autoscaler.actions.modes import set_off
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.security, pytest.mark.exhaustive, pytest.mark.timeout(300)]
@@ -44,7 +44,7 @@ def test_volumes_wake_a_machine_and_block_its_power_off(cluster, pool):
             create_pending_pod(client, name, tenant, cpu="0", nodeName=node, volumes=[{"name": "data", **volume}])
         pool.until("the machine is woken", lambda: cluster.commands(nas) == ["on"])
         service.listen(1024)
-        pool.until("the machine is ready", lambda: pool.slot(nas).status.display_status == "Ready")
+        pool.until("the machine is ready", lambda: pool.slot(nas).status.display_status == "On")
 
         # The worker's kubelet hangs and its shutdown fails, so the pods keep running after its claim has ended.
         cluster.set_behaviour(worker, kubelet_hung=True)
@@ -52,7 +52,7 @@ def test_volumes_wake_a_machine_and_block_its_power_off(cluster, pool):
         pool.delete_claim(claim)
         pool.until("the claim is gone", lambda: all(other.slot_name != worker for other in pool.claims()))
 
-        keep_off(Actor(client, pool.clock), pool.slot(nas), None)
+        set_off(Actor(client, pool.clock), pool.slot(nas), None)
         for name in sorted(volumes):
             pool.until("the pod blocks", lambda name=name: f"{name} mounts" in str(pool.slot(nas).status.conditions))
             assert cluster.commands(nas) == ["on"]

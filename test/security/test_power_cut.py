@@ -62,7 +62,7 @@ def test_users_request_outlasts_a_power_cut_unless_a_claimer_ends_it(cluster, po
         cluster.start_operator(f"--ups-server={upsd.address}")
         nut = {"address": upsd.address, "name": upsd.name}
         configure(pool, group, ups={"nut": nut, "shedAfter": "1h", "resumeAfter": "1s", "resumeAboveCharge": 60})
-        cluster.command(user, "claim", discarded)
+        cluster.command(user, "on", discarded)
         request = {"call": "Manual", "group": group}
         spec = {"slotRef": {"name": kept}, "request": request, "requestedBy": "ada", "expiresAt": EXPIRY}
         user.client.create_json(NodeClaim, {"metadata": {"name": kept}, "spec": spec}, pool.namespace)
@@ -76,8 +76,8 @@ def test_users_request_outlasts_a_power_cut_unless_a_claimer_ends_it(cluster, po
         step(upsd.stop_server, "Shedding", reachable=False)
         pool.until("the machines are off", lambda: not active_claims(pool, *slots))
 
-        assert "is in a power cut" in cluster.command(user, "claim", kept)
-        assert "is released" in cluster.command(user, "unclaim", discarded)
+        assert "is in a power cut" in cluster.command(user, "on", kept)
+        assert "is set to auto" in cluster.command(user, "auto", discarded)
         assert StoredRequests.read(pool.slot(discarded)).on is None
 
         step(upsd.start_server, "Shedding")

@@ -154,18 +154,18 @@ def test_permission_to_patch_slots_does_not_allow_power_jobs(cluster):
 def test_commands_work_for_a_claimer_and_name_a_missing_permission(cluster, pool, claimer, keeper):
     slot = cluster.add_machine(pool, "commanded")
     pool.until("the slot has a phase", lambda: pool.slot(slot).status.phase)
-    assert NEEDS_KEEP_OFF in cluster.command(claimer, "keep-off", slot)
-    assert NEEDS_FORCE in cluster.command(keeper, "unclaim", slot, "--force")
-    assert "is kept off" in cluster.command(keeper, "keep-off", slot)
-    for command in (["claim"], ["unclaim"], ["keep-off", "--undo"]):
+    assert NEEDS_KEEP_OFF in cluster.command(claimer, "off", slot)
+    assert NEEDS_FORCE in cluster.command(keeper, "off", slot, "--force")
+    assert "is set to off" in cluster.command(keeper, "off", slot)
+    for command in (["on"], ["auto"]):
         assert NEEDS_KEEP_OFF in cluster.command(claimer, *command, slot)
     hidden = pool.slot(slot).metadata.annotations[StoredRequests.annotation][:-1] + ',"on":{"x":1}}'
     patch = MergePatch({"metadata": {"annotations": {StoredRequests.annotation: hidden}}})
     with pytest.raises(ApiError, match="use the commands"):  # An invalid record would hide the keep-off.
         claimer.client.patch(Node, slot, POOLS_NAMESPACE, patch)
-    assert "no longer kept off" in cluster.command(keeper, "keep-off", slot, "--undo")
+    assert "is set to auto" in cluster.command(keeper, "auto", slot)
     assert cluster.commands(slot) == []
 
-    assert "is claimed until" in cluster.command(claimer, "claim", slot, "--for=1h", "--wait")
-    assert "is released" in cluster.command(claimer, "unclaim", slot)
+    assert "is set to on until" in cluster.command(claimer, "on", slot, "--for=1h", "--wait")
+    assert "is set to auto" in cluster.command(claimer, "auto", slot)
     pool.until("the machine is off", lambda: cluster.commands(slot) == ["on", "off"])

@@ -186,7 +186,7 @@ def test_claim_that_lost_a_required_field_is_reported_and_can_be_deleted(cluster
     finally:
         api.patch(crd, {"spec": {"versions": versions}})
 
-    pool.until("the slot is blocked", lambda: pool.slot(slot).status.display_status == "Unmanaged")
+    pool.until("the slot is blocked", lambda: pool.slot(slot).status.display_status == "Problem")
     pool.until("the claim has an event", lambda: unreadable_events(cluster, pool.namespace, claim.name))
     (event,) = unreadable_events(cluster, pool.namespace, claim.name)
     assert "spec.request: this required field is missing. Correct the field" in event.message

@@ -93,6 +93,7 @@ def explain_slot(
     chain += describe_awaited_hosts(slot, snapshot.related_slot) if snapshot.awaited_host else ()
     summary = " ".join([f"{describe_machine(slot)}{reclaim_reason}.", *chain])
     (entry for entry in _abnormal_conditions(snapshot) if entry.message.rstrip(".") not in summary)
+    unmentioned = (entry for entry in _abnormal_conditions(snapshot) if entry.message.rstrip(".") not in summary)
     maintenance = maintenance_report(snapshot, settings, others)
     next_step = _next_step(snapshot, status, closed_schedule)
     deadlines = [*_deadlines(snapshot, status, settings), *pool_deadlines(snapshot, maintenance)]

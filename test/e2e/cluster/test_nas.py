@@ -202,7 +202,7 @@ def test_stream_and_upload_keep_nas_on_until_they_end(add_nas, address, nas, emp
     add_nas(idleTimeout="1m")
     nas.run(SHORTEN_WINDOW + START_SERVERS)
     with running("curl", "-s", f"{address}/music"):
-        installation.command("unclaim", nas.name)
+        installation.command("auto", nas.name)
         wait_for_use(empty_pool, nas, r"the network sends [\d.]+ kB/s \(activity.conf: max-sent 10\)")
         assert "max-sent 10" in installation.command("explain", nas.name)
     with running("curl", "-s", "--limit-rate", "200k", "-T", empty_file(tmp_path / "film", 10**9), f"{address}/film"):
@@ -220,7 +220,7 @@ def test_idle_server_powers_off_after_a_gigabyte_over_nfs(
     container = {"name": "wait", "image": RESTIC_IMAGE, "command": ["sh"], "stdin": True}
     cluster.create(pods, {"metadata": {"name": "backup", "annotations": needs}, "spec": {"containers": [container]}})
     cluster.until("the pod runs", lambda: cluster.get(f"{pods}/backup")["status"]["phase"] == "Running")
-    installation.command("unclaim", nas.name)
+    installation.command("auto", nas.name)
 
     with (
         running("smbclient", "-N", f"//{address}/cold", "-c", "notify films"),

@@ -179,13 +179,13 @@ def test_manual_claim_powers_on_only_its_machine_through_a_driver(pool, installa
     pool.define(machine, driver=True)
     pool.define(other, driver=True)
 
-    installation.command("claim", machine.name, IN_POOLS)
+    installation.command("on", machine.name, IN_POOLS)
     assert pool.until_ready(machine)["spec"]["request"]["call"] == "Manual"
     assert machine.node()["metadata"]["labels"][names.LABEL_GROUP] == GROUP
     transcript = installation.command("power", "status", machine.name, "--debug", IN_POOLS)
     assert 'PowerState: "On"' in transcript
 
-    installation.command("unclaim", machine.name, IN_POOLS)
+    installation.command("auto", machine.name, IN_POOLS)
     pool.until_off(machine)
     assert (pool.commands(machine), pool.commands(other)) == (["on", "off"], [])
     installation.doctor()

@@ -315,10 +315,10 @@ def test_activity_check_keeps_the_machine_on_until_use_ends_or_is_overridden(
     with logged_in(guest):  # Force comes first, because the claim from init is never released as idle.
         start_inhibitor(guest, "backup")
         wait_for_answer(guest, f"in use: backup inhibits shutdown; {LOGIN}")
-        installation.command("unclaim", guest.name, "--force")
+        installation.command("off", guest.name, "--force")
         assert wait_until_off(pool, guest) == "shutdown"
 
-    installation.command("keep-off", guest.name, "--undo")
+    installation.command("auto", guest.name)
     wake_with_pod(guest, workload)
     pool.until_ready(guest)
     boot = boot_id(guest)
@@ -353,7 +353,7 @@ def test_activity_check_runs_again_before_a_shutdown_script(init, pool, installa
     script = pool.script(guest, "off") | {"timeoutSeconds": 300}
     pool.change(guest, shutdownPodSpec=script, power={"shutdown": None})
     guest.run(ADD_LATE_USE)
-    installation.command("unclaim", guest.name)
+    installation.command("auto", guest.name)
     wait_until_in_use(pool, guest, "a film has begun")
     cluster.until("the node is uncordoned", lambda: not guest.node()["spec"].get("unschedulable"))
     assert (len(failed_jobs(cluster)), pool.commands(guest)) == (1, [])
@@ -369,7 +369,7 @@ def test_machine_that_its_user_suspends_gets_no_power_off_and_rejoins(init, pool
     pool.change(guest, startupPodSpec=pool.script(guest, "on") | {"timeoutSeconds": 300}, power={"startup": None})
     start_inhibitor(guest, "backup")
     boot, node = boot_id(guest), uid(guest.node())
-    installation.command("unclaim", guest.name)
+    installation.command("auto", guest.name)
     wait_until_in_use(pool, guest, "backup inhibits shutdown")
 
     guest.run("systemd-run --on-active=2 --timer-property=AccuracySec=1 systemctl suspend")

@@ -56,7 +56,7 @@ def test_denied_shutdown_is_reported_and_continues_when_it_is_allowed(cluster, d
 @DENIALS
 def test_claim_takes_a_denied_shutdown_back(cluster, denied, claimed):
     shut_down_until_denied(cluster, denied, claimed=claimed)
-    run_cli(cluster, "claim m -n lab")
+    run_cli(cluster, "on m -n lab")
     cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable, within=90, step=5)
     cluster.run(10)
     assert [claim.phase for claim in cluster.claims() if claim.wants_machine] == ["ready"]

@@ -84,7 +84,7 @@ def household():
         ((Household.deploy, Household.pull_power_cord), True),
         ((Household.deploy, Household.delete_workloads, Household.shut_down), False),
     ],
-    ids=["unclaim during a script", "power loss under a pod", "shutdown during the idle timeout"],
+    ids=["auto during a script", "power loss under a pod", "shutdown during the idle timeout"],
 )
 def test_machine_is_on_only_while_a_waking_request_remains(household, monkeypatch, actions, is_on):
     monkeypatch.setattr(household._rng, "choice", max)  # The longest claim and the longest script.

@@ -15,7 +15,7 @@ from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, NodeClaim
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -24,7 +24,7 @@ LIFETIME_SECONDS = 600
 
 
 def expiring_claim(cluster, seconds=LIFETIME_SECONDS):
-    """Create a claim as `homelab-autoscaler claim m --for ...` does."""
+    """Create a claim as `homelab-autoscaler on m --for ...` does."""
     return cluster.create_claim("m", Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=seconds))
 
 
@@ -78,7 +78,7 @@ def test_expiry_extended_just_before_deletion_keeps_claim(cluster):
     assert_completes(cluster, ["on", "off"])
 
 
-@pytest.mark.parametrize("command", [None, "unclaim m", "claim m --for 1m"])
+@pytest.mark.parametrize("command", [None, "auto m", "on m --for 1m"])
 def test_new_expiry_counts_while_another_request_has_kept_the_claim(cluster, command):
     cluster.add_machine(boot_seconds=3)
     claim = expiring_claim(cluster, 30)

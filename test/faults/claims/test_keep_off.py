@@ -10,7 +10,7 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import StoredRequests
@@ -33,12 +33,12 @@ def alice(cluster):
 
 def keep_off(cluster, minutes=None):
     until = cluster.time.now().replace(microsecond=0) + timedelta(minutes=minutes) if minutes else None
-    claims.keep_off(alice(cluster), cluster.slot(), until)
+    modes.set_off(alice(cluster), cluster.slot(), until)
     return until
 
 
 def undo(cluster):
-    claims.undo_keep_off(alice(cluster), cluster.slot())
+    modes.set_auto(alice(cluster), cluster.slot(), ends_setup=False)
 
 
 def wait_until_ready(cluster):
@@ -170,7 +170,7 @@ def test_claim_ends_keep_off_even_if_the_cache_lags(cluster):
     cluster.run(1)
     with pause_watch_events(cluster.operator, Node):
         expires_at = cluster.time.now().replace(microsecond=0) + timedelta(hours=1)
-        claims.claim(alice(cluster), cluster.slot(), expires_at)
+        modes.set_on(alice(cluster), cluster.slot(), expires_at)
         cluster.run(2)
     wait_until_ready(cluster)
 

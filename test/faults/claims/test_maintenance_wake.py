@@ -17,7 +17,7 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
-from homelab_autoscaler.cli.commands import claim as cli_claim
+from homelab_autoscaler.cli.commands import modes
 from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.provider.state.pool import NodeRef
@@ -74,8 +74,8 @@ def restart(cluster, **options):
 
 @pytest.fixture
 def cli(cluster, monkeypatch):
-    monkeypatch.setattr(cli_claim, "open_cluster", lambda *_: nullcontext(Cluster(cluster.client, cluster.clock)))
-    return cli_claim
+    monkeypatch.setattr(modes, "open_cluster", lambda *_: nullcontext(Cluster(cluster.client, cluster.clock)))
+    return modes
 
 
 def test_stale_cache_does_not_wake_a_second_machine(cluster):

@@ -16,7 +16,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Node, NodeClaim
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_test import PowerTest

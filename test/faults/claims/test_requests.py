@@ -21,7 +21,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
-from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
@@ -120,7 +120,7 @@ def reclaim(cluster):
 def fail_three_boots(cluster):
     add_machine(cluster)
     cluster.set_power_script("on", "m", code=1, commands_sent=0)
-    run_cli(cluster, "claim m --for 8h")
+    run_cli(cluster, "on m --for 8h")
     cluster.until("exhausted", lambda: cluster.condition(cluster.slot(), "Exhausted"), step=10)
     cluster.run(5)
     cluster.set_power_script("on", "m")
@@ -129,7 +129,7 @@ def fail_three_boots(cluster):
 class TestOneClaim:
     def test_claim_lives_from_the_first_request_to_the_last(self, cluster):
         add_machine(cluster)
-        run_cli(cluster, "claim m --for 1m")
+        run_cli(cluster, "on m --for 1m")
         claim = wait_until_ready(cluster)
         cluster.apply_schedule(schedule=window(0, 2), gracefulShutdownTimeout="0s")
         cluster.run(2)
@@ -142,9 +142,9 @@ class TestOneClaim:
 
     def test_unclaim_leaves_a_machine_on_until_its_script_ends(self, cluster):
         cluster.add_standalone_machine(**FAST)
-        run_cli(cluster, "claim m --wait")
+        run_cli(cluster, "on m --wait")
         script = start_script(cluster)
-        assert "is still requested by:\n  a command" in run_cli(cluster, "unclaim m --wait")
+        assert "is still requested by:\n  a command" in run_cli(cluster, "auto m --wait")
         run_with(cluster, 420, script)
         assert cluster.commands() == ["on"]
         script.finish()
@@ -153,7 +153,7 @@ class TestOneClaim:
     @pytest.mark.slow
     def test_timed_claim_outlasts_a_long_reboot(self, cluster):
         add_machine(cluster)
-        run_cli(cluster, "claim m --for 1h --wait")
+        run_cli(cluster, "on m --for 1h --wait")
         cluster.set_power_script("on", "m", commands_sent=0)
         lose_power(cluster, 900)
         cluster.restart()
@@ -175,7 +175,7 @@ class TestOneClaim:
         if source is Call.SCHEDULE:
             cluster.apply_schedule(schedule=window(0, 60))
         elif source is Call.MANUAL:
-            run_cli(cluster, "claim m")
+            run_cli(cluster, "on m")
         else:
             assert cluster.increase_size()
         wait_until_ready(cluster)
@@ -204,7 +204,7 @@ class TestOneClaim:
             pytest.param(lambda cluster: cluster.apply_schedule(killSwitch=True), id="kill switch"),
             pytest.param(lambda cluster: cluster.apply_schedule(schedule={"enabled": False}), id="disabled"),
             pytest.param(lambda cluster: cluster.client.delete(ScheduledMachine, "hours", NAMESPACE), id="deleted"),
-            pytest.param(lambda cluster: run_cli(cluster, "keep-off m"), id="off"),
+            pytest.param(lambda cluster: run_cli(cluster, "off m"), id="off"),
         ],
     )
     def test_request_that_ends_just_before_the_job_is_unsuspended_boots_nothing(self, cluster, end):
@@ -217,7 +217,7 @@ class TestOneClaim:
     def test_autoscaler_cannot_remove_a_machine_that_a_user_requests(self, cluster):
         cluster.add_machine()
         claim = cluster.create_claim()
-        run_cli(cluster, "claim m")
+        run_cli(cluster, "on m")
         cluster.run(2)
         _, scaler = cluster.provider()
         with pytest.raises(CallError):
@@ -236,10 +236,10 @@ def test_running_machine_is_adopted_although_another_request_comes_first(cluster
     cluster.add_standalone_machine(on=True, **FAST)
     cluster.run(10)
     if first is Call.MANUAL:
-        run_cli(cluster, "claim m --for 2m")
+        run_cli(cluster, "on m --for 2m")
     elif first is Call.DEPENDENCY:
         cluster.add_machine("guest", slot={"dependsOn": ["m"]}, **FAST)
-        run_cli(cluster, "claim guest --for 2m")
+        run_cli(cluster, "on guest --for 2m")
     cluster.start()
     cluster.run(900)
     assert (sources(cluster), cluster.commands()) == ({Call.ADOPT}, [])
@@ -249,16 +249,16 @@ class TestUserSetting:
     @pytest.mark.parametrize("flags", ["", "--wait"])
     def test_later_command_wins_and_says_what_it_replaced(self, cluster, flags):
         add_machine(cluster)
-        assert "Before" not in run_cli(cluster, "claim m --for 1h")
-        assert "until it is released. Before, it was claimed by" in run_cli(cluster, f"claim m {flags}")
+        assert "Before" not in run_cli(cluster, "on m --for 1h")
+        assert "until it is released. Before, it was claimed by" in run_cli(cluster, f"on m {flags}")
         assert stored(cluster).on.until is None
-        assert "Before, it was claimed by a user until further notice" in run_cli(cluster, "keep-off m")
+        assert "Before, it was set to on by a user until further notice" in run_cli(cluster, "off m")
         assert stored(cluster).on is None
-        assert "Before, it was kept off by" in run_cli(cluster, f"claim m {flags}")
+        assert "Before, it was set to off by" in run_cli(cluster, f"on m {flags}")
         assert stored(cluster).off is None
         wait_until_ready(cluster)
 
-    @pytest.mark.parametrize("command", ["claim m", "keep-off m"])
+    @pytest.mark.parametrize("command", ["on m", "off m"])
     def test_users_who_write_at_once_lose_no_request(self, cluster, command):
         add_machine(cluster)
         before_next_patch(cluster, lambda: start_script(cluster))
@@ -270,7 +270,7 @@ class TestUserSetting:
         cluster.create_manual_claim("mine")
         wait_until_ready(cluster)
         assert stored(cluster).on
-        assert run_cli(cluster, "unclaim m --wait").endswith("m is off\n")
+        assert run_cli(cluster, "auto m --wait").endswith("m is off\n")
 
     @pytest.mark.slow
     def test_deleting_an_applied_claim_ends_on_even_after_that_claim_has_failed(self, cluster):
@@ -286,9 +286,9 @@ class TestUserSetting:
     @pytest.mark.slow
     def test_force_forces_only_the_current_boot(self, cluster):
         add_machine(cluster, manualPowerOn={"keepFor": "1m"})
-        run_cli(cluster, "claim m --wait")
+        run_cli(cluster, "on m --wait")
         block_drain(cluster)
-        assert run_cli(cluster, "unclaim m --force --wait").endswith("m is off\n")
+        assert run_cli(cluster, "off m --force --wait").endswith("m is off\n")
         cluster.press_power_button()
         cluster.run(20)
         cluster.create_pod("db-2", labels={"app": "db"})
@@ -337,7 +337,7 @@ class TestFailedClaim:
     def test_new_on_resets_the_backoff_and_the_attempt_limit(self, cluster):
         fail_three_boots(cluster)
         cluster.set_power_script("on", "m", code=1, commands_sent=0)
-        assert "its claim failed" in run_cli(cluster, "claim m --timeout 5m")
+        assert "its claim failed" in run_cli(cluster, "on m --timeout 5m")
         cluster.set_power_script("on", "m")
         wait_until_ready(cluster, within=180)
 
@@ -345,9 +345,9 @@ class TestFailedClaim:
     def test_new_on_during_the_second_boot_allows_three_more(self, cluster):
         add_machine(cluster)
         cluster.set_power_script("on", "m", code=1, commands_sent=0, seconds=20)
-        run_cli(cluster, "claim m")
+        run_cli(cluster, "on m")
         cluster.until("the second boot", lambda: (claim := live_claim(cluster)) and claim.status.attempt == 2, step=5)
-        run_cli(cluster, "claim m --for 8h")
+        run_cli(cluster, "on m --for 8h")
         cluster.until("exhausted", lambda: cluster.condition(cluster.slot(), "Exhausted"), step=10)
         claims = sorted(cluster.claims(), key=lambda claim: claim.spec.requested_at)
         assert [claim.status.attempt for claim in claims] == [1, 2, 1, 2, 3]
@@ -371,7 +371,7 @@ class TestDeletedClaim:
     @pytest.mark.slow
     def test_deletion_ends_stored_requests_and_a_window_wakes_the_machine_again(self, cluster):
         add_machine(cluster)
-        run_cli(cluster, "claim m --wait")
+        run_cli(cluster, "on m --wait")
         start_script(cluster)
         cluster.apply_schedule(schedule=window(0, 60))
         cluster.run(2)
@@ -383,14 +383,14 @@ class TestDeletedClaim:
     def test_deletion_of_a_pending_claim_counts_while_the_operator_is_down(self, cluster, claims_again):
         add_machine(cluster)
         run_cli(cluster, "freeze pool --for 1h")
-        run_cli(cluster, "claim m")
+        run_cli(cluster, "on m")
         cluster.run(2)
         cluster.kill_operator()
         cluster.client.delete(NodeClaim, live_claim(cluster).name, NAMESPACE)
         assert cluster.claims() == []
         run_cli(cluster, "unfreeze pool")
         if claims_again:
-            run_cli(cluster, "claim m")
+            run_cli(cluster, "on m")
         cluster.start()
         cluster.run(30)
         assert (bool(stored(cluster).on), cluster.commands()) == (claims_again, ["on"] * claims_again)
@@ -401,12 +401,12 @@ class TestUnreadableRecord:
     @pytest.mark.parametrize("text", ["false", "", "null", '{"on": {"untill": 1}}', '{"off": {"until": "soon"}}'])
     def test_running_machine_stays_on(self, cluster, text):
         add_machine(cluster)
-        run_cli(cluster, "claim m --for 30s --wait")
+        run_cli(cluster, "on m --for 30s --wait")
         cluster.annotate(cluster.slot(), {StoredRequests.annotation: text})
         cluster.run(120)
         assert (cluster.commands(), bool(cluster.node().spec.unschedulable)) == (["on"], False)
 
-    @pytest.mark.parametrize("fix", ["claim m", "unclaim m"])
+    @pytest.mark.parametrize("fix", ["on m", "auto m"])
     def test_boots_are_blocked_until_the_user_runs_a_fix_that_the_slot_names(self, cluster, fix):
         add_machine(cluster)
         cluster.annotate(cluster.slot(), {StoredRequests.annotation: "{"})
@@ -438,19 +438,19 @@ OVERRULES = {
 class TestPrecedence:
     def test_reclaim_sends_no_power_command_and_ends_on(self, cluster):
         add_machine(cluster)
-        run_cli(cluster, "claim m --wait")
+        run_cli(cluster, "on m --wait")
         reclaim(cluster)
         cluster.run(30)
         assert stored(cluster).on is None
-        run_cli(cluster, "keep-off m")
+        run_cli(cluster, "off m")
         cluster.run(120)
         assert cluster.commands() == ["on"]
 
-    @pytest.mark.parametrize("command", ["claim m", "keep-off m"])
+    @pytest.mark.parametrize("command", ["on m", "off m"])
     def test_freeze_delays_every_power_command(self, cluster, command):
         add_machine(cluster)
-        if command == "keep-off m":
-            run_cli(cluster, "claim m --wait")
+        if command == "off m":
+            run_cli(cluster, "on m --wait")
         before = cluster.commands()
         run_cli(cluster, "freeze pool --for 2m")
         run_cli(cluster, command)
@@ -461,18 +461,18 @@ class TestPrecedence:
     def test_invalid_slot_gets_no_power_command(self, cluster):
         taint = {"key": "starting", "effect": "NoSchedule"}
         add_machine(cluster, {"nodeTaints": [taint]}, nodeReadinessTaints=[taint])
-        run_cli(cluster, "claim m")
+        run_cli(cluster, "on m")
         cluster.run(90)
         assert (bool(cluster.condition(cluster.slot(), "InvalidSlot")), cluster.commands()) == (True, [])
 
     def test_freeze_does_not_stop_a_drain_from_being_taken_back_for_a_pod(self, cluster):
         add_machine(cluster, wakeOnDemand={})
-        run_cli(cluster, "claim m --wait")
+        run_cli(cluster, "on m --wait")
         block_drain(cluster)
-        run_cli(cluster, "keep-off m")
+        run_cli(cluster, "off m")
         cluster.until("the drain has begun", lambda: cluster.node().spec.unschedulable)
         run_cli(cluster, "freeze pool --for 1h")
-        run_cli(cluster, "keep-off m --undo")
+        run_cli(cluster, "auto m")
         create_pending_pod(cluster.client, "app")
         cluster.until("the pod runs", lambda: cluster.get(Pod, "app").status.phase == "Running", within=120)
         assert cluster.commands() == ["on"]
@@ -483,7 +483,7 @@ class TestPrecedence:
         begin, end = OVERRULES[cause]
         add_machine(cluster, **POWER_CUT_POOL)
         cluster.apply_schedule(schedule=window(0, 60), mode="OnDemand")
-        run_cli(cluster, "claim m --wait")
+        run_cli(cluster, "on m --wait")
         begin(cluster)
         wait_until_off(cluster)
         assert [bool(request.overruled_by) for request in cluster.slot().status.requests] == [True]
@@ -497,7 +497,7 @@ class TestPrecedence:
         cluster.apply_schedule(schedule=window(0, 60))
         start_script(cluster)
         wait_until_ready(cluster)
-        run_cli(cluster, "keep-off m --for 3m")
+        run_cli(cluster, "off m --for 3m")
         wait_until_off(cluster)
         wait_until_ready(cluster, within=180)
         assert (sources(cluster), cluster.commands()) == ({Call.SCRIPT, Call.SCHEDULE}, ["on", "off", "on"])
@@ -507,7 +507,7 @@ class TestPrecedence:
         add_machine(cluster)
         cluster.apply_schedule(schedule=window(50, 60))
         if source is Call.MANUAL:
-            run_cli(cluster, "claim m")
+            run_cli(cluster, "on m")
         elif source is Call.SCRIPT:
             start_script(cluster)
         else:
@@ -621,20 +621,20 @@ class TestRequestsThatDoNotWake:
     def test_request_outlasts_a_timed_claim(self, cluster, untested):
         add_running_machine(cluster, untested=untested)
         before = sources(cluster)
-        run_cli(cluster, "claim m --for 1m")
+        run_cli(cluster, "on m --for 1m")
         cluster.run(120)
         assert (sources(cluster), job_commands(cluster)) == (before, [])
 
     def test_request_takes_the_drain_of_an_undone_keep_off_back(self, cluster, untested):
         add_running_machine(cluster, untested=untested)
         block_drain(cluster)
-        run_cli(cluster, "keep-off m")
+        run_cli(cluster, "off m")
         cluster.until("the drain has begun", lambda: cluster.node().spec.unschedulable)
-        run_cli(cluster, "keep-off m --undo")
+        run_cli(cluster, "auto m")
         wait_until_ready(cluster)
         assert job_commands(cluster) == []
 
-    @pytest.mark.parametrize("end", ["unclaim m", "keep-off m --for 3m", "delete"])
+    @pytest.mark.parametrize("end", ["auto m", "off m --for 3m", "delete"])
     def test_request_does_not_return_after_a_user_has_powered_the_machine_off(self, cluster, untested, end):
         add_running_machine(cluster, untested=untested, manualPowerOn={"keepFor": "2h"})
         if end == "delete":
@@ -655,13 +655,13 @@ class TestRequestsThatDoNotWake:
         assert (live_claim(cluster), job_commands(cluster)) == (None, [])
 
 
-@pytest.mark.parametrize(("command", "commands"), [("unclaim m", ["on"]), ("keep-off m", ["on", "off"])])
+@pytest.mark.parametrize(("command", "commands"), [("auto m", ["on"]), ("off m", ["on", "off"])])
 def test_shutdown_waits_for_the_pod_cache_unless_pods_are_overruled(cluster, monkeypatch, command, commands):
     add_machine(cluster, wakeOnDemand={"idleTimeout": "1m"})
-    run_cli(cluster, "claim m")
+    run_cli(cluster, "on m")
     wait_until_ready(cluster)
     block_drain(cluster)
-    run_cli(cluster, "keep-off m")
+    run_cli(cluster, "off m")
     cluster.until("cordoned", lambda: cluster.node().spec.unschedulable)
     cluster.kill_operator()
     cluster.client.delete(Pod, "db", NAMESPACE)

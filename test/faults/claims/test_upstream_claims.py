@@ -20,7 +20,7 @@ def test_manual_claim_with_increase_size_boots_and_can_be_scaled_down(cluster):
     cluster.add_machine(boot_seconds=5)
     reference = {"apiVersion": homelab.API_VERSION, "kind": "Node", "namespace": "lab", "name": "m", "uid": "earlier"}
     create(cluster, slotRef=reference, requestedAt=None, deadlineAt=None, maxNodeProvisionTime="0s")
-    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready")
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "On")
     (row,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
     assert row.reason == "0 pods; requested by a user (alex), until it is scaled down"
 

@@ -106,9 +106,9 @@ def leave_pool(cluster, _claim):
     [
         (cordon, "Cordoned", "cordoned", "kubectl uncordon node-m"),
         (scale_down, "ScalingDown", "Cluster Autoscaler", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
-        (cut_power, "NotReady", "no longer ready", "homelab-autoscaler claim m"),
+        (cut_power, "NotReady", "no longer ready", "homelab-autoscaler on m"),
         (block_drain, "Draining", "lab/stays", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
-        (protect, "KeptOn", "spec.allowControlPlane", "homelab-autoscaler claim m"),
+        (protect, "KeptOn", "spec.allowControlPlane", "homelab-autoscaler on m"),
         (reclaim, "Reclaimed", "rendering", "homelab-autoscaler return m"),
         (leave_pool, "Unmanaged", '"x"', "kubectl edit nodes.infra.homecluster.dev m -n lab"),
     ],
@@ -163,4 +163,4 @@ def test_requests_that_a_keep_off_overrules_are_neither_the_reason_nor_offered_f
     cluster.run(2)
     output = explain("m")
     assert "its claim has not been released yet" in output
-    assert ("keep-off m --undo" in output, "unclaim" in output) == (True, False)
+    assert "auto m" in output

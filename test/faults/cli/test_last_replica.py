@@ -33,18 +33,18 @@ def test_explain_names_the_command_that_powers_off_after_the_replica_has_moved(c
     cluster.apply_group(drain=drain)
     wait_until_drain_is_given_up(cluster)
     text = cli("explain", "m")
-    assert "Once that is solved, `homelab-autoscaler keep-off m --for 10m`" in text
+    assert "Once that is solved, `homelab-autoscaler off m --for 10m`" in text
     assert ("power it off, which can lose data" in text) == bool(drain)
     messages = [entry.message for obj in (cluster.slot(), *cluster.claims()) for entry in obj.status.conditions]
     assert min(re.findall(r"\d{4}-\S+Z", " ".join([text, *messages]))) > format_time(cluster.time.now())
     assert cluster.commands() == ["on"]
     longhorn.nodes_with_last_replica.clear()
-    cli("keep-off", "m", "--for", "10m")
+    cli("off", "m", "--for", "10m")
     cluster.until("off", lambda: cluster.power() == "off", within=60)
 
 
 @pytest.mark.usefixtures("longhorn")
 def test_explain_warns_before_it_offers_to_force_the_drain(cluster, cli):
-    cli("keep-off", "m")
+    cli("off", "m")
     cluster.run(330)
     assert re.search("only healthy replica .* can lose data, run `[^`]+ --force`", cli("explain", "m"))

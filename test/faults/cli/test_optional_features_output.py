@@ -93,7 +93,7 @@ def test_power_cut_is_shown_from_the_battery_until_the_resume(cluster, cli):
     explanation = json.loads(cli("explain", "m", "-o", "json"))
     assert explanation["summary"] == "m is off because it has no claim."
     commands = [action["command"].removeprefix("homelab-autoscaler ") for action in explanation["actions"]]
-    assert commands == ["ups resume pool", "ups status", "unclaim m"]
+    assert commands == ["ups resume pool", "ups status", "auto m"]
     assert "UPS: unreachable" in cli("status")
     report(cluster, MAINS)
     assert "may start again" in cli("explain", "m")
@@ -128,7 +128,7 @@ def test_maintenance_wake_is_shown_before_during_and_after_its_end(cluster, cli)
     cluster.apply_group(maintenance={"afterOff": "5m", "duration": "5m"})
     cluster.run(5)
     assert "next maintenance wake Wed 04 Mar 10:05 CET" in cli("status", "-o", "wide")
-    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready", step=10)
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "On", step=10)
     assert "requested by a maintenance wake, until Wed 04 Mar 10:10 CET" in cli("status")
     assert "A maintenance wake is due, but waits because machine m is not off yet" in cli("explain", "second")
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
@@ -136,7 +136,7 @@ def test_maintenance_wake_is_shown_before_during_and_after_its_end(cluster, cli)
     assert "a maintenance wake (its node is cordoned), until" in cli("explain", "m")
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["maintenance"]["extendedUntil"]
     cluster.press_power_button()
-    cluster.until("not ready", lambda: cluster.slot().status.display_status == "NotReady", step=10)
+    cluster.until("not ready", lambda: cluster.slot().status.display_status == "Problem", step=10)
     assert "a maintenance wake (its node is cordoned), until" in cli("explain", "m")
 
 
@@ -151,9 +151,9 @@ def test_maintenance_wake_keeps_its_own_end_when_a_user_claims_the_machine(clust
         return json.loads(cli("status", "-o", "json"))["machines"][0]["maintenance"]
 
     cluster.apply_group(maintenance={"afterOff": "5m", "duration": "5m"})
-    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready", step=10)
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "On", step=10)
     ends_at = wake()["endsAt"]
-    cli("claim", "m", "--for", "2h")
+    cli("on", "m", "--for", "2h")
     cluster.run(5)
     assert (wake()["running"], wake()["endsAt"]) == (True, ends_at)
     cluster.run(300)

@@ -11,7 +11,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.doctor.devices import check_power_control
@@ -265,7 +265,7 @@ def test_new_machine_still_waits_after_a_test_that_did_not_pass(new_cluster, fai
 
 @pytest.mark.exhaustive
 def test_passed_test_does_not_end_the_claim_of_a_user(new_cluster):
-    claims.claim(Actor(new_cluster.client, new_cluster.clock), new_cluster.slot(), None)
+    modes.set_on(Actor(new_cluster.client, new_cluster.clock), new_cluster.slot(), None)
     new_cluster.run(30)
     run_power_test(new_cluster)
     new_cluster.run(900)
@@ -280,7 +280,7 @@ def test_new_machine_ignores_a_closed_window_but_can_be_powered_off(new_cluster,
     cluster.advance_to("09:30")
     assert is_waiting_for_test(cluster)
     if end == "unclaim":
-        claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
+        modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     else:
         cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"spec": {"killSwitch": True}}))
     cluster.run(900)

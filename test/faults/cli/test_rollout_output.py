@@ -31,7 +31,7 @@ def test_blocked_rollout_is_explained_until_it_wakes_the_machine(cluster, cli):
     cluster.run(3)
     (_, wait), (_, counting) = doctor(cluster)
     assert "DaemonSet lab/agent waits for machine m, which is in a pool with" in wait
-    assert "in every upgrade: lab/agent. Before such an upgrade, run `homelab-autoscaler claim --pool pool" in counting
+    assert "in every upgrade: lab/agent. Before such an upgrade, run `homelab-autoscaler on --pool pool" in counting
     pod = f"pod/{agent.pods()['node-m']['metadata']['name']}"
     assert "spec.wakeForRollouts: false" in cli("explain", pod)
     cluster.apply_group(wakeForRollouts=True)

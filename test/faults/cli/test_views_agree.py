@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.claims import change_requests
+from homelab_autoscaler.actions.modes import change_requests
 from homelab_autoscaler.home_assistant.devices import DeviceReader
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -58,7 +58,7 @@ def test_reclaim_and_return_is_not_shown_as_a_failure(cluster, cli):
 def test_all_views_list_overlapping_requests_with_their_ends(cluster, cli):
     cluster.add_machine(boot_seconds=5, stop_seconds=1)
     cluster.apply_group(wakeOnDemand={"idleTimeout": "5m"})
-    cli("claim", "m", "--until", "2026-03-04T10:00:00Z", "--wait")
+    cli("on", "m", "--until", "2026-03-04T10:00:00Z", "--wait")
     scripts = {"backup": UserRequest(cluster.clock.now() + timedelta(minutes=2), "cron")}
     actor = Actor(cluster.client, cluster.clock)
     change_requests(actor, cluster.slot(), lambda _, record: replace(record, scripts=scripts))
@@ -87,9 +87,9 @@ def test_all_views_list_overlapping_requests_with_their_ends(cluster, cli):
     assert (until[: len("2026-03-04T09:05")], wakes) == ("2026-03-04T09:05", False)
     assert "(does not power the machine on)" in cli("explain", "m")
 
-    cli("keep-off", "m")
+    cli("off", "m")
     cluster.run(10)
-    assert listed_requests("exits (overruled: the machine is kept off by") == [("Script", None, True)]
+    assert listed_requests("exits (overruled: the machine is set to off by") == [("Script", None, True)]
 
 
 def test_status_sorts_numbers_in_names_by_value(cluster, cli):

@@ -8,7 +8,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
@@ -104,5 +104,5 @@ def test_user_can_power_off_a_machine_that_waits_for_its_node_without_a_claim(cl
     cluster.set_taints(STARTING)
     cluster.run(200)
     assert cluster.commands() == []
-    claims.keep_off(Actor(cluster.client, cluster.clock, "alice"), cluster.slot(), None)
+    modes.set_off(Actor(cluster.client, cluster.clock, "alice"), cluster.slot(), None)
     cluster.until("off", lambda: cluster.power() == "off", within=120)

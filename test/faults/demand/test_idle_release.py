@@ -12,7 +12,7 @@ from homelab_api.core import CoreNode, Pod
 from homelab_api.core.apps import Deployment
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.demand.idle_claims import release_due_at
 from homelab_autoscaler.runtime import MergePatch
@@ -293,7 +293,7 @@ def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
 def test_scale_down_disabled_of_a_user_outlasts_a_short_claim(cluster):
     claim = boot(cluster, "m")
     annotate_node(cluster, "true")
-    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), cluster.time.now() + timedelta(minutes=12))
+    modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), cluster.time.now() + timedelta(minutes=12))
     cluster.run(800)
     expect_kept(cluster, claim, DISABLED)
 

@@ -11,7 +11,7 @@ from virtual.pending_pods import create_pending_pod
 from homelab_api.core import Pod
 from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Call, NodeReclaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from kube_sandbox.kubelet.runtime import RUN_SECONDS
 
@@ -28,7 +28,7 @@ def deploy(cluster, **spec):
 
 
 def unclaim(cluster):
-    return " ".join(claims.release(Actor(cluster.client, cluster.clock), cluster.slot()).messages)
+    return " ".join(modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot()).messages)
 
 
 @pytest.mark.parametrize("is_claimed", [False, True])

@@ -11,9 +11,9 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.slot.freeze import Freeze
@@ -66,17 +66,17 @@ def test_running_nas_is_adopted_like_a_node_and_stays_on(cluster):
     add_adopted_machine(cluster, is_node=False)
     cluster.run(1800)
     assert (cluster.commands(), sources(cluster), created_claims(cluster)) == ([], {Call.ADOPT}, 1)
-    claims.release(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot())
     wait_until_off(cluster, within=120)
 
 
 def test_unclaim_leaves_the_nas_on_until_its_script_ends(cluster):
     cluster.add_standalone_machine(**FAST)
-    claims.claim(user(cluster), cluster.slot(), None)
+    modes.set_on(user(cluster), cluster.slot(), None)
     wait_until_ready(cluster)
     script = ScriptRequest(user(cluster), cluster.slot())
     script.renew()
-    claims.release(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot())
     for _ in range(90):
         cluster.run(10)
         script.renew()
@@ -91,7 +91,7 @@ def test_rest_of_the_idle_timeout_applies_after_unclaim(cluster, first):
     add_pool_for_pods(cluster)
     steps = [
         lambda: create_pending_pod(cluster.client, "work"),
-        lambda: claims.claim(user(cluster), cluster.slot(), None),
+        lambda: modes.set_on(user(cluster), cluster.slot(), None),
     ]
     for step in steps if first == "pod" else reversed(steps):
         step()
@@ -99,7 +99,7 @@ def test_rest_of_the_idle_timeout_applies_after_unclaim(cluster, first):
     assert sources(cluster) == {Call.MANUAL, Call.WAKE_ON_DEMAND}
     cluster.client.delete(Pod, "work", NAMESPACE, grace_period=0)
     cluster.run(150)
-    claims.release(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot())
     cluster.run(120)
     assert (cluster.commands(), sources(cluster)) == (["on"], {Call.WAKE_ON_DEMAND})
     wait_until_off(cluster, within=90)
@@ -108,9 +108,9 @@ def test_rest_of_the_idle_timeout_applies_after_unclaim(cluster, first):
 
 def test_no_idle_timeout_applies_after_unclaim_if_no_pod_has_needed_the_machine(cluster):
     add_pool_for_pods(cluster)
-    claims.claim(user(cluster), cluster.slot(), None)
+    modes.set_on(user(cluster), cluster.slot(), None)
     wait_until_ready(cluster)
-    claims.release(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot())
     wait_until_off(cluster, within=60)
 
 
@@ -139,11 +139,11 @@ def test_pod_takes_a_drain_back_during_a_freeze(cluster):
     create_pending_pod(cluster.client, "db", metadata={"labels": {"app": "db"}})
     cluster.run(60)
     cluster.create_pdb("db", {"app": "db"})
-    claims.keep_off(user(cluster), cluster.slot(), None)
+    modes.set_off(user(cluster), cluster.slot(), None)
     cluster.until("cordoned", lambda: cluster.node().spec.unschedulable, within=30)
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "forever"})
     cluster.run(5)
-    claims.undo_keep_off(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot(), ends_setup=False)
     create_pending_pod(cluster.client, "work")
     cluster.until("running", lambda: cluster.get(Pod, "work").status.phase == "Running", within=120)
     assert cluster.commands() == ["on"]
@@ -153,7 +153,7 @@ def test_autoscaler_cannot_remove_a_node_until_its_other_request_has_ended(clust
     cluster.add_machine(**FAST)
     assert cluster.increase_size()
     wait_until_ready(cluster)
-    claims.claim(user(cluster), cluster.slot(), cluster.time.now() + timedelta(minutes=2))
+    modes.set_on(user(cluster), cluster.slot(), cluster.time.now() + timedelta(minutes=2))
     with pytest.raises(CallError, match="requested by a user"):
         scale_down(cluster)
     cluster.run(180)

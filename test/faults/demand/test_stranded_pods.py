@@ -6,7 +6,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 
 PLACEMENT = {"tolerations": [{"operator": "Exists"}], "nodeSelector": {"kubernetes.io/hostname": "node-m"}}
@@ -20,7 +20,7 @@ def boot(cluster, **behaviour):
 
 def shut_down(cluster, *, force=False):
     actor = Actor(cluster.client, cluster.clock)
-    claims.keep_off(actor, cluster.slot(), None, force=True) if force else claims.release(actor, cluster.slot())
+    modes.set_off(actor, cluster.slot(), None, force=True) if force else modes.set_auto(actor, cluster.slot())
     cluster.until("the Job", lambda: any("shutdown" in job.name and job.succeeded for job in cluster.jobs()))
 
 

@@ -14,7 +14,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.cli.cluster import Cluster
-from homelab_autoscaler.cli.commands import claim as claim_commands
+from homelab_autoscaler.cli.commands import modes
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.ups.reading import Reading
@@ -73,8 +73,8 @@ def has_record(cluster):
 
 def unclaim(cluster):
     connection = nullcontext(Cluster(cluster.client, cluster.clock, NAMESPACE))
-    with patch.object(claim_commands, "open_cluster", return_value=connection):
-        claim_commands.unclaim(["m"])
+    with patch.object(modes, "open_cluster", return_value=connection):
+        modes.auto(["m"])
 
 
 def cut_power(cluster, name="m"):

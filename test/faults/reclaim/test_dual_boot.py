@@ -11,7 +11,7 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.runtime import MergePatch
@@ -173,7 +173,7 @@ def test_unclaim_reports_that_power_off_needs_the_kubelet(cluster):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     reboot(cluster, with_kubelet=False)
     cluster.run(60)
-    (message,) = claims.release(Actor(cluster.client, cluster.clock), cluster.slot()).messages
+    (message,) = modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot()).messages
     assert "only if its kubelet is running" in message
 
 
@@ -183,7 +183,7 @@ def test_failed_boots_are_no_longer_reported_once_the_machine_is_ready(cluster):
     cluster.apply_schedule(schedule=ALL_DAY)
     cluster.until("exhausted", lambda: cluster.condition(cluster.slot(), "Exhausted"), step=30)
     reboot(cluster, with_kubelet=True)
-    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready", within=300, step=10)
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "On", within=300, step=10)
     assert not cluster.condition(cluster.slot(), "Exhausted")
 
 

@@ -8,7 +8,7 @@ from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import NodeReclaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
@@ -154,6 +154,6 @@ def test_return_gives_suspended_boot_to_cluster(cluster):
 def test_owners_boot_without_a_claim_survives_a_forced_keep_off(cluster):
     add_pc(cluster)
     power_on(cluster)
-    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.run(LONGER_THAN_A_REBOOT)
     assert (cluster.power(), job_commands(cluster), reclaim(cluster).spec.source) == ("up", [], "PowerButton")

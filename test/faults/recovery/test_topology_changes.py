@@ -130,7 +130,7 @@ def update_slot_node_name(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", ["", "unclaim m --force"], ids=["deleted claim", "forced"])
+@pytest.mark.parametrize("command", ["", "off m --force"], ids=["deleted claim", "forced"])
 def test_renamed_machine_gets_no_power_off_until_its_slot_is_corrected(cluster, command):
     claim = rename_claimed_machine(cluster)
     if command:

@@ -67,7 +67,7 @@ def test_machine_stays_on_until_object_is_corrected_and_others_keep_working(clus
     blocked = cluster.condition(cluster.slot(), "InvalidSlot")
     assert message in blocked.message
     assert "Correct the field" in blocked.message
-    assert cluster.slot().status.display_status == "Unmanaged"
+    assert cluster.slot().status.display_status == "Problem"
     assert cluster.commands() == ["on"]
     assert cluster.slot("other").status.phase == "ready"
     assert metrics.samples()
@@ -78,7 +78,7 @@ def test_machine_stays_on_until_object_is_corrected_and_others_keep_working(clus
 
 @pytest.mark.slow
 def test_unreadable_schedule_keeps_its_machine_on_after_an_earlier_request_ends(cluster):
-    run_cli(cluster, "claim m --for 2m")
+    run_cli(cluster, "on m --for 2m")
     cluster.until("claimed", cluster.claims)
     start_with_schedule(cluster, closes_at="10:00")
     cluster.run(5)

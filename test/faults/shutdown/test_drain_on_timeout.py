@@ -10,7 +10,7 @@ from virtual.queries import job_commands
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.cli.cluster import Cluster
-from homelab_autoscaler.cli.commands import claim as claim_commands
+from homelab_autoscaler.cli.commands import modes
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
@@ -20,12 +20,12 @@ READINESS_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedul
 
 
 @pytest.fixture
-def unclaim(cluster, monkeypatch):
+def set_off(cluster, monkeypatch):
     connection = Cluster(cluster.client, cluster.clock, flags=())
-    monkeypatch.setattr(claim_commands, "open_cluster", lambda *_: nullcontext(connection))
+    monkeypatch.setattr(modes, "open_cluster", lambda *_: nullcontext(connection))
 
     def run(*flags):
-        result = CliRunner().invoke(claim_commands.unclaim_app, ["m", *flags], catch_exceptions=False)
+        result = CliRunner().invoke(modes.off_app, ["m", *flags], catch_exceptions=False)
         assert result.exit_code == 0, result.output
 
     return run
@@ -105,17 +105,17 @@ def test_no_other_timer_ends_a_waiting_drain(cluster, end, seconds):
 @pytest.mark.parametrize(
     ("end", "forced_by"),
     [
-        (delete_claim, "unclaim"),
-        (leave_unclaimed, "unclaim"),
+        (delete_claim, "set_off"),
+        (leave_unclaimed, "set_off"),
         (close_window, "kill switch"),
         (delete_claim, "pool"),
     ],
 )
-def test_waiting_drain_can_be_forced(cluster, unclaim, end, forced_by):
+def test_waiting_drain_can_be_forced(cluster, set_off, end, forced_by):
     end(cluster)
     assert_stays_on(cluster, 5)
-    if forced_by == "unclaim":
-        unclaim("--force")
+    if forced_by == "set_off":
+        set_off("--force")
     elif forced_by == "kill switch":
         cluster.apply_schedule(killSwitch=True)
     else:
@@ -126,9 +126,9 @@ def test_waiting_drain_can_be_forced(cluster, unclaim, end, forced_by):
 
 
 @pytest.mark.slow
-def test_unclaim_with_force_does_not_wait_for_the_timeout(cluster, unclaim):
+def test_off_with_force_does_not_wait_for_the_timeout(cluster, set_off):
     start_claimed_machine(cluster, timeout="1h")
-    unclaim("--force")
+    set_off("--force")
     wait_for_power_off(cluster)
     assert_pod_was_removed(cluster)
 
@@ -146,7 +146,7 @@ def test_failed_boot_is_forced(cluster):
 
 
 @pytest.mark.slow
-def test_failed_boot_of_machine_that_already_ran_pods_is_not_forced(cluster, unclaim):
+def test_failed_boot_of_machine_that_already_ran_pods_is_not_forced(cluster, set_off):
     """The kubelet is unreachable for a while, so the claim sends a power-on command to a running machine."""
     cluster.apply_group(drain={"timeout": "10s"}, nodeObjects="Keep")
     cluster.add_machine(on=True, taints=(READINESS_TAINT,), **FAST)
@@ -160,7 +160,7 @@ def test_failed_boot_of_machine_that_already_ran_pods_is_not_forced(cluster, unc
     # The pod gives the Node a whole boot window to become usable.
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=800, step=10)
     assert_stays_on(cluster)
-    unclaim("--force")
+    set_off("--force")
     wait_for_power_off(cluster)
 
 

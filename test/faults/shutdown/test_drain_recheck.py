@@ -215,7 +215,7 @@ def test_restored_cordon_suggests_a_claim(cluster):
     uncordon(cluster)
     cluster.run(3)
     (event,) = [entry for entry in cluster.reported if entry.reason == "CordonRestored"]
-    assert "homelab-autoscaler claim" in event.message
+    assert "homelab-autoscaler on" in event.message
 
 
 @pytest.mark.exhaustive

@@ -14,7 +14,7 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
@@ -89,7 +89,7 @@ def idle_timeout(cluster, slot=REDFISH, **group):
 
 def unclaim(cluster, slot=REDFISH, **group):
     boot(cluster, slot, Call.MANUAL, **group)
-    claims.release(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot())
 
 
 def power_button(cluster, slot=REDFISH, **group):
@@ -110,7 +110,7 @@ def power_button_with_kept_node(cluster, slot=REDFISH):
 def keep_off(cluster, slot=REDFISH, **group):
     boot(cluster, slot, **group)
     cluster.create_pod("app")
-    claims.keep_off(user(cluster), cluster.slot(), None)
+    modes.set_off(user(cluster), cluster.slot(), None)
 
 
 def delete_claim(cluster, slot=REDFISH):
@@ -201,7 +201,7 @@ def test_use_that_begins_during_the_drain_stops_the_power_off(cluster, use, slot
     claim = boot(cluster, slot, Call.MANUAL, wakeOnDemand=None, drain={"timeout": "5m", "onTimeout": "Force"})
     cluster.create_pod("db")
     cluster.create_pdb("db", {"app": "db"})
-    claims.release(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot())
     cluster.run(30)
     assert cluster.node().spec.unschedulable
     use.program = RSYNC
@@ -251,7 +251,7 @@ def test_use_that_begins_during_an_image_pull_stops_the_users_container(cluster,
 
 
 def force(cluster):
-    claims.keep_off(user(cluster), cluster.slot(), None, force=True)
+    modes.set_off(user(cluster), cluster.slot(), None, force=True)
 
 
 def kill_switch(cluster):
@@ -298,7 +298,7 @@ def test_withdrawn_kill_switch_no_longer_overrides(cluster, use, slot):
     boot(cluster, slot, Call.MANUAL, wakeOnDemand=None)
     cluster.create_pod("db")
     cluster.create_pdb("db", {"app": "db"})
-    claims.release(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot())
     cluster.run(30)
     use.program = RSYNC
     for is_on in (True, False):
@@ -363,7 +363,7 @@ def test_machine_that_hangs_in_use_gets_no_forced_power_off_after_a_claim(cluste
     disconnect(cluster)
     cluster.run(200)
     assert "off, hung or disconnected" in cluster.condition(cluster.slot(), "Observed").message
-    claims.claim(user(cluster), cluster.slot(), None)
+    modes.set_on(user(cluster), cluster.slot(), None)
     cluster.run(10)
     force(cluster)
     cluster.run(1200)
@@ -492,7 +492,7 @@ def test_views_and_metrics_show_the_reason(cluster, use, cause):
     (machine,) = group_by_slot(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock))
     explanation = explain_slot(machine.slot_snapshot(cluster.settings), cluster.settings, CommandBuilder())
     assert explanation.summary.endswith(f"In use: {RSYNC}.")
-    assert "unclaim m --force" in str(explanation.actions)
+    assert "off m --force" in str(explanation.actions)
     assert list(MetricsProbe(cluster)["slot_in_use_since_timestamp_seconds"]) == ["pool m InUse"]
 
 

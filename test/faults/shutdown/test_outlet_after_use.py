@@ -13,7 +13,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 from homelab_api.core import Job, Pod
 from homelab_api.drivers import Plug
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import DeviceState, Driver
@@ -118,11 +118,11 @@ def test_machine_that_its_user_shut_down_is_woken_after_the_user_turns_the_outle
 @pytest.mark.parametrize("is_forced", [False, True])
 def test_machine_that_the_operator_powered_off_after_use_is_woken(cluster, outlet, is_forced):
     if is_forced:
-        claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+        modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     else:
         cluster.scripts.use["m"].login = ""
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", within=900, step=10)
-    claims.undo_keep_off(Actor(cluster.client, cluster.clock), cluster.slot())
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot(), ends_setup=False)
     create_pending_pod(cluster.client, "work")
     wait_until_scheduled(cluster, within=240)
     assert outlet.cuts == 1
@@ -130,14 +130,14 @@ def test_machine_that_the_operator_powered_off_after_use_is_woken(cluster, outle
 
 @pytest.mark.exhaustive
 def test_machine_is_woken_after_the_result_of_its_forced_shutdown_is_lost(cluster, outlet):
-    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.until("off", lambda: cluster.power() == "off", step=0.5)
     cluster.kill_operator()
     for job in cluster.jobs():
         cluster.client.delete(Job, job.name, job.namespace, propagation="Background")
     cluster.run(120)
     cluster.restart()
-    claims.undo_keep_off(Actor(cluster.client, cluster.clock), cluster.slot())
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot(), ends_setup=False)
     create_pending_pod(cluster.client, "work")
     wait_until_scheduled(cluster, within=900)
     assert outlet.cuts == 1

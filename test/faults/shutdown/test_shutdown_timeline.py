@@ -134,7 +134,7 @@ class TestDrain:
             (
                 f"cannot cordon node node-m: {RBAC_DENIAL.message}. The drain times out at 2026-03-04T09:01:20Z. "
                 "After that, the operator tries to delete the remaining pods and powers off the machine. To cancel "
-                "the shutdown, run `homelab-autoscaler claim m`"
+                "the shutdown, run `homelab-autoscaler on m`"
             ),
         )
         run_to(cluster, 21)

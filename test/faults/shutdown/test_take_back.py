@@ -13,7 +13,7 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import patch_metadata
@@ -66,7 +66,7 @@ def request_by_pod(cluster):
 
 
 def request_by_user(cluster):
-    claims.claim(user(cluster), cluster.slot(), None)
+    modes.set_on(user(cluster), cluster.slot(), None)
 
 
 def request_by_kubectl(cluster):
@@ -327,12 +327,12 @@ def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending):
     boot(cluster, call=Call.MANUAL, drain={"timeout": "10s"})
     block_drain(cluster)
     until = cluster.time.now() + timedelta(seconds=33) if ending == "expiry" else None
-    claims.keep_off(user(cluster), cluster.slot(), until)
+    modes.set_off(user(cluster), cluster.slot(), until)
     assert_stays_cordoned(cluster, 30)
     message = cluster.condition(cluster.slot(), "DrainBlocked").message
-    assert message.index("keep-off m --undo") < message.index("--force")
+    assert message.index("auto m") < message.index("--force")
     if ending == "undo":
-        claims.undo_keep_off(user(cluster), cluster.slot())
+        modes.set_auto(user(cluster), cluster.slot(), ends_setup=False)
     elif ending == "claim":
         request_by_user(cluster)
     assert_taken_back(cluster)
@@ -375,7 +375,7 @@ TOLERATES_ALL = {"tolerations": [{"operator": "Exists"}]}
 def test_drain_waits_instead_of_evicting_replacements(cluster, spec, cause, pod_count):
     boot(cluster)
     deploy(cluster, **spec)
-    claims.keep_off(user(cluster), cluster.slot(), None)
+    modes.set_off(user(cluster), cluster.slot(), None)
     cluster.run(20)
     cluster.restart()
     cluster.run(20)
@@ -391,14 +391,14 @@ def test_override_goes_on_without_the_replacement_which_wakes_no_machine(cluster
     boot(cluster, ups=UPS_SPEC, nodeObjects="Delete")
     deploy(cluster, **TOLERATES_ALL)
     if override == "force":
-        claims.keep_off(user(cluster), cluster.slot(), None, force=True)
+        modes.set_off(user(cluster), cluster.slot(), None, force=True)
     cluster.apply_schedule(schedule=ALL_DAY, mode="OnDemand", killSwitch=override == "kill switch")
     cluster.ups.report(LOW_BATTERY if override == "power cut" else MAINS)
     cluster.until("off", lambda: cluster.power() == "off", within=60)
     assert web_pod_count(cluster) == 2
     cluster.apply_schedule(killSwitch=False)
     cluster.ups.report(MAINS)
-    claims.undo_keep_off(user(cluster), cluster.slot())
+    modes.set_auto(user(cluster), cluster.slot(), ends_setup=False)
     cluster.run(900)
     assert (web_pod_count(cluster), cluster.commands()) == (3, ["on", "off"])
     request_by_pod(cluster)

@@ -231,5 +231,5 @@ def test_lost_record_is_reported_once_with_a_command_and_powers_nothing_off(clus
     cluster.run(900)
     (event,) = (entry for entry in cluster.reported if entry.reason == "AnnotationUnreadable")
     assert record.annotation in event.message
-    assert "`homelab-autoscaler keep-off m`" in event.message
+    assert "`homelab-autoscaler off m`" in event.message
     assert cluster.commands() == ["on", "off", "on"]

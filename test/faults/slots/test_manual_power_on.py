@@ -8,7 +8,7 @@ from virtual.queries import job_commands
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
@@ -134,8 +134,8 @@ def test_machine_that_returns_after_two_shutdowns_stays_on_until_it_is_forced_of
         power_on(pool)
     pool.run(900)
     assert job_commands(pool) == ["on", "off", "off"]
-    assert "unclaim m --force" in pool.condition(pool.slot(), "PowersOnByItself").message
-    claims.keep_off(Actor(pool.client, pool.clock), pool.slot(), None, force=True)
+    assert "off m --force" in pool.condition(pool.slot(), "PowersOnByItself").message
+    modes.set_off(Actor(pool.client, pool.clock), pool.slot(), None, force=True)
     wait_until_off(pool, within=60)
 
 
@@ -147,7 +147,7 @@ def test_failed_boot_causes_no_power_cycle_if_a_person_had_powered_the_machine_o
     assert "already on" in cluster.refetch(claim).status.message
     cluster.run(300)
     assert (job_commands(cluster), cluster.condition(cluster.slot(), "NeedsHuman").reason) == ([], "LeftRunning")
-    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     wait_until_off(cluster, within=60)
 
 
@@ -217,11 +217,11 @@ def test_node_that_turns_not_ready_just_before_its_suspend_is_no_wake(cluster):
 def test_power_button_during_keep_off_keeps_the_machine_on_until_a_later_keep_off(pool):
     pool.add_machine(boot_seconds=3)
     user = Actor(pool.client, pool.clock)
-    claims.keep_off(user, pool.slot(), None)
+    modes.set_off(user, pool.slot(), None)
     power_on(pool)
     pool.run(200)
     assert (pool.power(), pool.claims()) == ("up", [])
-    claims.keep_off(user, pool.slot(), None)
+    modes.set_off(user, pool.slot(), None)
     wait_until_off(pool, within=30)
 
 
@@ -246,7 +246,7 @@ def test_lost_command_record_opens_no_node_that_is_about_to_power_off(cluster, t
     cluster.delete_claim(cluster.claim_and_wait_until_ready())
     cluster.until("the command", lambda: PowerOffCommand.read(cluster.slot()).succeeded)
     cluster.annotate(cluster.slot(), {PowerOffCommand.annotation: text})
-    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     while cluster.power() == "stopping":
         assert cluster.node().spec.unschedulable
         cluster.run(10)

@@ -11,7 +11,7 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power.result import ExitCode
 
@@ -38,7 +38,7 @@ def start(cluster, *, is_host=False, **slot):
 
 def force(cluster, cause="power cut"):
     if cause == "force":
-        claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+        modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     elif cause == "kill switch":
         cluster.apply_schedule(killSwitch=True)
     else:
@@ -135,8 +135,8 @@ def test_reported_guest_outlasts_failed_checks_a_claim_and_a_restart(cluster, fa
     cluster.delete_claim(claim)
     cluster.run(60)
     vars(cluster.scripts.use["m"]).update(fault)
-    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
-    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready")
+    modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "On")
     cluster.run(100)
     cluster.restart()
     force(cluster)
@@ -190,7 +190,7 @@ def test_recovery_from_a_power_cut_delays_keep_off_but_not_force(cluster):
     cluster.ups.report(MAINS)
     cluster.run(10)
     answer(cluster, "")
-    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     expect_no_power_off(cluster, seconds=60)
     assert cluster.condition(cluster.slot(), "Waiting").reason == "PowerCut"
     force(cluster, "force")

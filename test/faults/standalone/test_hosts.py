@@ -13,7 +13,7 @@ from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.depends_on import HostRecord
@@ -177,7 +177,7 @@ def test_pod_gets_another_machine_if_host_cannot_start(cluster, kind, obstacle, 
 
 def override(cluster, how):
     if how == "force":
-        claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot("host"), None, force=True)
+        modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot("host"), None, force=True)
     elif how == "kill switch":
         cluster.apply_schedule(slot="host", killSwitch=True)
     elif how == "keep-off":
@@ -307,7 +307,7 @@ def test_power_cut_stops_host_last_and_starts_it_first(cluster, kind):
     cluster.ups.report(LOW_BATTERY)
     wait_until_off(cluster, within=200)
     cluster.ups.report(MAINS)
-    wait(cluster, lambda: cluster.slot().status.display_status == "Ready")
+    wait(cluster, lambda: cluster.slot().status.display_status == "On")
     assert cluster.commands() == cluster.commands("host") == ["on", "off", "on"]
 
 
@@ -368,7 +368,7 @@ def test_host_that_crashes_is_started_again_for_a_requested_guest(cluster, kind)
     start_guest(cluster)
     lose_power(cluster, "m", "host")
     cluster.run(120)
-    wait(cluster, lambda: cluster.slot().status.display_status == "Ready", within=1800)
+    wait(cluster, lambda: cluster.slot().status.display_status == "On", within=1800)
 
 
 @pytest.mark.exhaustive
@@ -489,7 +489,7 @@ def test_host_stays_on_for_guest_when_its_own_claim_expires(cluster, kind):
 def test_guest_that_starts_with_its_host_is_used_without_delay(cluster, kind):
     add_host(cluster, kind)
     add_guest(cluster)
-    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     OBSTACLES["frozen"](cluster)
     cluster.press_power_button("host")
     cluster.run(62)

@@ -14,7 +14,7 @@ from virtual.ups import LOW_BATTERY, UPS_SPEC
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.claims import claim, release
+from homelab_autoscaler.actions.modes import set_auto, set_on
 from homelab_autoscaler.cli.power_probe import probe_in_all_namespaces
 from homelab_autoscaler.doctor.devices import check_activity
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
@@ -99,15 +99,15 @@ def test_film_keeps_machine_on_after_its_power_button(cluster, interval):
 
 def test_release_without_a_baseline_waits_two_minutes_and_can_be_taken_back(cluster):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    release(Actor(cluster.client, cluster.clock), cluster.slot())
+    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(100)
     assert waiting(cluster).startswith("measuring")
     assert not ActivityRecord.read(cluster.slot()).recently_used
     assert cluster.get(Group, "pool").status.health == "healthy"
     actor = Actor(cluster.client, cluster.clock)
-    claim(actor, cluster.slot(), None)
+    set_on(actor, cluster.slot(), None)
     cluster.run(700)
-    release(actor, cluster.slot())
+    set_auto(actor, cluster.slot())
     cluster.run(110)
     assert cluster.commands() == ["on"]
     wait_until_off(cluster, 60)
@@ -118,7 +118,7 @@ def test_release_without_a_baseline_waits_two_minutes_and_can_be_taken_back(clus
 def test_shutdown_job_that_finds_no_baseline_sends_nothing_until_it_has_one(cluster):
     counters = cluster.scripts.counters["m"]
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    release(Actor(cluster.client, cluster.clock), cluster.slot())
+    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.until("the second check", lambda: sum(map(len, counters.samples.values())) == 2, 200, step=0.2)
     counters.samples.clear()
     cluster.run(110)
@@ -131,7 +131,7 @@ def test_power_test_ignores_load_but_the_next_power_off_does_not(cluster):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.scripts.counters["m"].busy_until = math.inf
     run_power_test(cluster)
-    release(Actor(cluster.client, cluster.clock), cluster.slot())
+    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(1000)
     assert cluster.commands() == ["on", "off", "on"]
 
@@ -142,7 +142,7 @@ def test_power_cut_ignores_the_load_that_has_kept_a_host_on(cluster):
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
     cluster.scripts.counters["m"].busy_until = math.inf
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    release(Actor(cluster.client, cluster.clock), cluster.slot())
+    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(60)
     assert "in use: the network sends" in waiting(cluster)
     cluster.ups.report(LOW_BATTERY)

@@ -80,7 +80,7 @@ def keep_off(cluster):
 def test_volume_wakes_the_nas_and_blocks_its_power_off(cluster, kind):
     mount(cluster, kind)
     cluster.run(60)
-    assert cluster.slot().status.display_status == "Ready"
+    assert cluster.slot().status.display_status == "On"
     keep_off(cluster)
     cluster.run(40)
     assert (cluster.commands(), cluster.condition(cluster.slot(), "Waiting").reason) == (["on"], "Mounted")

@@ -12,9 +12,9 @@ from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.claims import release
+from homelab_autoscaler.actions.modes import set_auto
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.provider.errors import CallError
@@ -118,7 +118,7 @@ def test_mount_blocks_keep_off_and_drain_timeout_but_not_force(cluster, is_claim
     cluster.until("blocked", lambda: waiting_reason(cluster) == "Mounted", within=900, step=10)
     cluster.run(100)
     assert cluster.power() == "up"
-    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.until("off", lambda: "off" in cluster.commands(), within=30)
 
 
@@ -131,7 +131,7 @@ def test_excluded_namespace_wakes_nothing_and_only_its_mount_keeps_machine_on(cl
     cluster.run(5)
     assert not cluster.claims()
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-    release(Actor(cluster.client, cluster.clock), cluster.slot())
+    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(300)
     assert cluster.power() == power
 
@@ -207,7 +207,7 @@ def test_pod_gets_machine_that_has_no_current_claim(cluster, state):
         cluster.run(90)
     else:
         cluster.claim_and_wait_until_ready(call=Call.MANUAL)
-        release(Actor(cluster.client, cluster.clock), cluster.slot())
+        set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
         cluster.until("sent", lambda: state == "released" or "off" in cluster.commands())
     add_pod(cluster, naming("lab/m"))
     cluster.run(200)
@@ -323,7 +323,7 @@ def test_adopted_machine_stays_on_until_released_without_wake_on_demand(cluster)
     cluster.press_power_button()
     cluster.run(900)
     assert (claim_of(cluster).spec.request.call, cluster.power()) == (Call.ADOPT, "up")
-    release(Actor(cluster.client, cluster.clock), cluster.slot())
+    set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     wait_for(cluster, "Off")
 
 
@@ -460,7 +460,7 @@ def test_user_can_end_the_mount_of_a_node_that_lost_power(cluster, fix):
 @pytest.mark.exhaustive
 def test_mount_of_a_node_that_lost_power_wakes_nothing(cluster):
     lose_worker(cluster)
-    claims.keep_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
+    modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)
     cluster.run(600)
     assert cluster.commands() == ["on", "off"]
     assert "its node node-w has no heartbeat" in pod_events(cluster)[-1]

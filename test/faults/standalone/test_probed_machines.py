@@ -107,7 +107,7 @@ def test_claimed_machine_outlasts_network_outage(cluster, minutes):
     cluster.prober.silent.clear()
     cluster.run(900)
     assert "off" not in cluster.commands()
-    assert cluster.slot().status.display_status == "Ready"
+    assert cluster.slot().status.display_status == "On"
 
 
 def test_machine_that_falls_asleep_is_woken_until_its_claim_expires(cluster):

@@ -114,15 +114,15 @@ EVENTS = {
     "cut power": lambda cluster: cluster.ups.report(LOW_BATTERY),
     "forbid probes": forbid_probes,
 }
-ON = "claim m --wait"
-EXPIRED = ["claim m --for 2m", 150]
+ON = "on m --wait"
+EXPIRED = ["on m --for 2m", 150]
 
 # The slot, the steps (seconds, an event or a command), and what users must see afterwards.
 STATES = {
     "off": (CHECKED, [], ["status: m Off Off", "running=False", "stays off until it is requested", "SKIP Probes"]),
     "booting": (
         CHECKED,
-        ["claim m --for 1h", 15],
+        ["on m --for 1h", 15],
         ["Booting NoResponse .* does not respond", "as soon as its probes succeed", "explain: +a user, until .*Mar"],
     ),
     "ready": (
@@ -139,7 +139,7 @@ STATES = {
     ),
     "off again": (
         CHECKED,
-        [ON, "unclaim m --wait"],
+        [ON, "auto m --wait"],
         ["will be powered off when it is not in use", "output: .* m is off"],
     ),
     "readiness fails": (
@@ -149,47 +149,47 @@ STATES = {
     ),
     "found not ready": (
         CHECKED,
-        ["break service", "press button", 130, "claim m", 10],
+        ["break service", "press button", 130, "on m", 10],
         ["was already on", "FAIL Probes"],
     ),
     "silent": (CHECKED, [ON, "silence", 20], ["running=None", "never causes a power-off", "FAIL Probes"]),
     "released while silent": (
         CHECKED,
-        [ON, "silence", 20, "unclaim m --wait", 30],
+        [ON, "silence", 20, "auto m --wait", 30],
         ["off only if it responds", "Error: m is not off", "m - maybe"],
     ),
-    "in use": (CHECKED, ["use", *EXPIRED], ["KeptOn On .* in use: smbd", "unclaim m --force"]),
+    "in use": (CHECKED, ["use", *EXPIRED], ["KeptOn On .* in use: smbd", "off m --force"]),
     "forced": (
         CHECKED,
-        [ON, "use", "unclaim m --timeout 30s", "unclaim m --force --wait"],
+        [ON, "use", "auto m --timeout 30s", "off m --force --wait"],
         ["timed out .* in use: smbd", "output: .* m is off"],
     ),
     "powered on manually": (CHECKED, ["press button", 130], ["status: .* a manual power-on, until .*09:12"]),
     "no check, claimed": (
         NO_CHECK,
-        ["claim m --for 1h --wait"],
-        ["any more, it is left on", "keep-off m", "WARN ActivityCheck"],
+        ["on m --for 1h --wait"],
+        ["any more, it is left on", "off m", "WARN ActivityCheck"],
     ),
     "no check": (
         NO_CHECK,
-        [*EXPIRED, "unclaim m"],
-        ["Only a user or a power cut", "keep-off m --for", "menu: Power off", "running=True"],
+        [*EXPIRED, "auto m"],
+        ["Only a user or a power cut", "off m --for", "menu: Power off", "running=True"],
     ),
-    "no check, released": (NO_CHECK, [ON, "unclaim m", 60], ["output: .* will be left on", "running=True"]),
-    "kept off": (NO_CHECK, [*EXPIRED, "keep-off m --wait"], ["output: .* m is off", "off because it is kept off"]),
+    "no check, released": (NO_CHECK, [ON, "auto m", 60], ["output: .* will be left on", "running=True"]),
+    "kept off": (NO_CHECK, [*EXPIRED, "off m --wait"], ["output: .* m is off", "off because it is kept off"]),
     "wake-only, claimed": (
         WAKE_ONLY,
-        ["claim m --for 1h --wait"],
+        ["on m --for 1h --wait"],
         ["left on, because .* no shutdown", "menu: Release"],
     ),
     "wake-only": (
         WAKE_ONLY,
-        [ON, "unclaim m", 10],
+        [ON, "auto m", 10],
         ["will be left on", "m is released", "never powers it off"],
     ),
     "wake-only, kept off": (
         WAKE_ONLY,
-        [ON, "keep-off m --wait", 10],
+        [ON, "off m --wait", 10],
         ["only prevents a power-on", "Error: m is not off"],
     ),
     "wake-only, asleep": (WAKE_ONLY, [*EXPIRED, "press button", 100], ["m Off Off", "running=False"]),
@@ -201,16 +201,16 @@ STATES = {
     ),
     "failed service, kept off": (
         CHECKED,
-        ["break service", "claim once", 700, "keep-off m --wait"],
+        ["break service", "claim once", 700, "off m --wait"],
         ["output: .* m is off"],
     ),
-    "frozen": (CHECKED, [ON, "freeze pool --for 1h", "unclaim m", 5], ["has not been released yet", "The freeze ends"]),
+    "frozen": (CHECKED, [ON, "freeze pool --for 1h", "auto m", 5], ["has not been released yet", "The freeze ends"]),
     "power cut": (NO_CHECK, ["add UPS", ON, "cut power", 100], ["is off because .* power cut"]),
     "reclaimed": (CHECKED, [ON, "reclaim m --yes --wait"], ["output: .* m is reclaimed", "running=True"]),
     "returned": (CHECKED, [ON, "reclaim m --yes --wait", "return m --wait"], ["back in its pool"]),
     "not allowed": (
         CHECKED,
-        [ON, "forbid probes", 5, "keep-off m --wait"],
+        [ON, "forbid probes", 5, "off m --wait"],
         ["Error: m is not off", "m Unmanaged Unknown", "m - maybe", "running=None", "FAIL Probes .*probes.allowed"],
     ),
     "window open": (NO_CHECK, ["add schedule", 400], ["Skip this window: .* left on"]),
@@ -272,7 +272,7 @@ def test_home_assistant_powers_off_unclaimed_machine_without_check(cluster):
 @pytest.mark.exhaustive
 def test_machine_that_is_left_on_uses_energy(cluster):
     cluster.add_standalone_machine(slot=WAKE_ONLY)
-    run_cli(cluster, "claim m --for 2m")
+    run_cli(cluster, "on m --for 2m")
     cluster.run(720)
     assert web_detail(cluster).machine.energy.today.on_hours == pytest.approx(0.2, abs=0.02)
     assert "lab/m" in run_cli(cluster, "uninstall-check")
@@ -320,7 +320,7 @@ def test_doctor_names_the_probe_if_machine_keeps_coming_up(cluster, slot, pool, 
         run_cli(cluster, ON) if waker == "claim" else cluster.press_power_button()
         cluster.run(65)
         if waker == "claim":
-            run_cli(cluster, "unclaim m")
+            run_cli(cluster, "auto m")
         elif "wakeOnDemand" not in pool:
             cluster.press_power_button()
         cluster.until("off", lambda: cluster.slot().status.display_status == "Off", within=900, step=5)
@@ -334,7 +334,7 @@ def test_explain_names_the_setting_that_ignores_a_program(cluster):
     cluster.add_standalone_machine()
     cluster.scripts.use["m"].program = "guest 100 is running; ci is running Runner.Listener; a ZFS scrub is running"
     run_cli(cluster, ON)
-    run_cli(cluster, "unclaim m")
+    run_cli(cluster, "auto m")
     cluster.run(20)
     assert re.findall("`(ignore-program .*)` to activity.conf", run_cli(cluster, "explain m")) == [
         "ignore-program Runner.Listener"
@@ -345,8 +345,8 @@ def test_explain_names_the_setting_that_ignores_a_program(cluster):
 def test_all_views_show_every_delay_of_a_power_off(cluster):
     cluster.add_standalone_machine(slot=NO_CHECK)
     cluster.add_machine("vm", slot={"dependsOn": ["m"]})
-    run_cli(cluster, "claim vm --wait")
-    run_cli(cluster, "keep-off m")
+    run_cli(cluster, "on vm --wait")
+    run_cli(cluster, "off m")
     cluster.run(20)
     shown = surfaces(cluster) | {"MQTT": device_messages(Topics("home", "ha", "uid"), device(cluster), None).values()}
     for view in ("pool", "explain", "page", "MQTT"):
@@ -390,8 +390,8 @@ def test_explain_follows_the_chain_between_pod_guest_and_host(cluster):
     cluster.run(130)
     assert_prints(cluster, "explain m", r"^m is on .*\(vm\).* vm is on and ready because pod lab/build")
     assert web_detail(cluster).explanation.summary == run_cli(cluster, "explain m").splitlines()[0]
-    assert_prints(cluster, "unclaim m --wait", r"still requested by.*depends on it \(vm\)")
-    assert_prints(cluster, "unclaim m --force --timeout 10s", "when no guest runs on it.*vm depends on this machine")
+    assert_prints(cluster, "auto m --wait", r"still requested by.*depends on it \(vm\)")
+    assert_prints(cluster, "off m --force --timeout 10s", "when no guest runs on it.*vm depends on this machine")
     assert_prints(cluster, "explain m", "vm depends on this machine.*because pod lab/build")
 
 
@@ -400,7 +400,7 @@ def test_cycle_missing_host_and_host_without_check_are_reported(cluster):
     cluster.add_standalone_machine(slot={"dependsOn": ["a"], **NO_CHECK})
     cluster.add_standalone_machine("a", slot={"dependsOn": ["m"]})
     cluster.add_standalone_machine("b", slot={"dependsOn": ["typo"]})
-    run_cli(cluster, "claim m a")
+    run_cli(cluster, "on m a")
     cluster.run(5)
     assert_prints(cluster, "explain m", "m -> a -> m")
     assert_prints(cluster, "explain b", "typo.*stays off while its host is unavailable")
@@ -425,7 +425,7 @@ def test_doctor_suggests_depends_on_only_if_it_is_missing(cluster, hosts):
 def test_explain_covers_pods_that_name_or_mount_a_machine(cluster):
     cluster.add_standalone_machine()
     cluster.add_machine("worker")
-    run_cli(cluster, "claim worker --wait")
+    run_cli(cluster, "on worker --wait")
     add_pod(cluster, "backup", volumes=[{"name": "v", "nfs": {"server": "m.lan", "path": "/"}}])
     add_pod(cluster, "stuck", "m,typo", nodeSelector={"no": "match"})
     assert_prints(cluster, "explain pod/backup", "needs machine m .* volumes.* is Off.* no spec.wakeOnDemand")
@@ -434,8 +434,8 @@ def test_explain_covers_pods_that_name_or_mount_a_machine(cluster):
     cluster.run(90)
     assert_prints(cluster, "explain pod/backup", "m is Ready")
     assert_prints(cluster, "explain m", "because pod lab/backup.*never ends, scale")
-    assert_prints(cluster, "unclaim m --wait", "still requested by.*pod lab/backup")
+    assert_prints(cluster, "auto m --wait", "still requested by.*pod lab/backup")
     assert not [line for line in doctor(cluster) if not line.startswith("PASS")]
-    assert_prints(cluster, "keep-off m --timeout 10s", "timed out.*mounts its share")
+    assert_prints(cluster, "off m --timeout 10s", "timed out.*mounts its share")
     assert_prints(cluster, "explain m", "^m stays on [^\n]*mounts its share")
     assert not NODE_WORDS.search(str(surfaces(cluster)["page"]))

@@ -14,7 +14,7 @@ from virtual.wake_on_lan import network_card, wake_on_lan_slot_spec
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Group, NodeReclaim, Reason
-from homelab_autoscaler.actions import claims, reclaims
+from homelab_autoscaler.actions import modes, reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.power.result import ExitCode, PowerResult
@@ -239,7 +239,7 @@ def wait_for_heartbeat_to_expire(cluster):
 
 REQUESTS = {
     "pod": lambda cluster: create_pending_pod(cluster.client, "p"),
-    "user": lambda cluster: claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None),
+    "user": lambda cluster: modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None),
     "schedule": lambda cluster: cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]}),
 }
 
@@ -380,7 +380,7 @@ def test_machine_that_a_user_boots_after_failed_wakes_gets_no_pod_after_its_powe
 
 
 def claim_until_ready(cluster, name="m", hours=4):
-    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(name), cluster.time.now() + timedelta(hours=hours))
+    modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(name), cluster.time.now() + timedelta(hours=hours))
     cluster.until("ready", lambda: any(c.slot_name == name and c.phase == "ready" for c in cluster.claims()), step=5)
 
 
@@ -406,7 +406,7 @@ def test_claimed_machine_that_goes_down_is_woken_under_the_same_claim(cluster, s
         cluster.until("the power-on", lambda: cluster.power() != "off", within=60)
         cluster.run(150)
     assert (cluster.commands(), cluster.phase(claim), wake_jobs(cluster)) == (["on"] * 3, "ready", [])
-    claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.until("off", lambda: cluster.power() == "off", within=120, step=5)
 
 
@@ -547,7 +547,7 @@ def test_custom_startup_keeps_running_after_the_boot_unless_it_is_forbidden(clus
 def test_failed_boot_is_followed_by_a_power_cycle_only_if_a_device_controls_the_power(cluster, has_device):
     slot = redfish_slot_spec("m") if has_device else wake_on_lan_slot_spec(shutdown=SSH) | {"shutdownPodSpec": None}
     cluster.add_machine(slot=slot, never_boots=True)
-    claims.claim(Actor(cluster.client, cluster.clock), cluster.slot(), None)
+    modes.set_on(Actor(cluster.client, cluster.clock), cluster.slot(), None)
     cluster.until("the second attempt", lambda: any(claim.status.attempt == 2 for claim in cluster.claims()), step=20)
     cluster.run(120)
     assert ("off" in cluster.commands()) == has_device
@@ -568,6 +568,6 @@ def test_machine_with_an_owner_is_reclaimed_only_if_it_still_runs_the_owners_boo
     cluster.until("the wake Job", lambda: wake_jobs(cluster), within=120)
     cluster.set_behaviour("m", kubelet_hung=False)
     cluster.run(150)
-    claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot())
     cluster.run(120)
     assert (cluster.power(), bool(cluster.get(NodeReclaim, "m"))) == (("off", False) if loses_power else ("up", True))

@@ -46,10 +46,10 @@ def test_node_is_kept_if_a_manual_suspend_comes_just_before_the_power_off(cluste
     cluster.claim_and_wait_until_ready()
     cluster.press_power_button()
     cluster.run(5)
-    run_cli(cluster, "unclaim m --force")
+    run_cli(cluster, "off m --force")
     cluster.run(120)
     if user_resumes:
         cluster.press_power_button()
-    run_cli(cluster, "claim m")
+    run_cli(cluster, "on m")
     cluster.until("ready", lambda: any(claim.phase == "ready" for claim in cluster.claims()), within=90, step=5)
     assert cluster.commands() == ["on", "off", "on"]

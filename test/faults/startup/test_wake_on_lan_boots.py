@@ -60,7 +60,7 @@ def test_machine_that_stays_off_is_reported_after_two_minutes_and_fails_when_ann
     assert "kubelet" not in status.message
 
     cluster.create_manual_claim("again")
-    cluster.until("booting again", lambda: cluster.slot().status.display_status == "Booting", step=10)
+    cluster.until("booting again", lambda: cluster.slot().status.display_status == "Starting", step=10)
     assert NO_ANSWER not in run_cli(cluster, "status")
 
 

@@ -265,9 +265,9 @@ FULL_OBJECTS = [
             ),
             last_transition_time=TIMESTAMP,
             previous_phase=SlotPhase.READY,
-            display_status=DisplayStatus.DRAINING,
+            display_status=DisplayStatus.STOPPING,
             display_status_since=TIMESTAMP,
-            display_status_history=[DisplayStatusChange(at=TIMESTAMP, to=DisplayStatus.DRAINING)],
+            display_status_history=[DisplayStatusChange(at=TIMESTAMP, to=DisplayStatus.STOPPING)],
             recent_transitions=[
                 SlotTransition(at=TIMESTAMP, from_phase=SlotPhase.READY, to=SlotPhase.DRAINING, claim="c", reason="r")
             ],

@@ -116,7 +116,7 @@ def test_status_names_the_field_of_an_unreadable_slot(plane, capsys):
 
 
 def test_claim_command_warns_about_unreadable_slot(plane, capsys):
-    code, _, errors = run(plane, capsys, "claim", "m9")
+    code, _, errors = run(plane, capsys, "on", "m9")
     assert code == 0
     assert "does not power m9 on or off: spec.kubernetesNodeName" in errors
 

@@ -96,7 +96,7 @@ def test_flux_keeps_the_wait_for_a_power_test_and_what_other_commands_set(cluste
     apply_like_flux(cluster, group, slot)
     assert StoredRequests.read(cluster.pool().slot(name)).untested
 
-    cluster.shell(f"homelab-autoscaler claim {name} --for=1h")
+    cluster.shell(f"homelab-autoscaler on {name} --for=1h")
     apply_like_flux(cluster, group, slot)
     requests = StoredRequests.read(cluster.pool().slot(name))
     assert requests.on

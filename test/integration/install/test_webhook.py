@@ -45,7 +45,7 @@ def test_second_active_claim_is_rejected_with_documented_message(installed, pool
     assert error.message == (
         f'admission webhook "nodeclaim-v2alpha1.kb.io" denied the request: spec.slotRef: Forbidden: slot "{slot}" '
         "already has an active NodeClaim. A slot can have only one. To add your request to that claim, run "
-        f"`homelab-autoscaler claim {slot}`"
+        f"`homelab-autoscaler on {slot}`"
     )
     result = installed.kubectl(
         "create", "-f", "-", user="person", check=False, stdin=str(claim_body("second", slot)).replace("'", '"')

@@ -9,7 +9,7 @@ import pytest
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason
 from homelab_api.spotschedules.v1alpha1 import ScheduleProviderReason
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, Reason, ReclaimCondition, SlotCondition
-from homelab_autoscaler.lifecycle.status.observed_power import POWER_REASONS
+from homelab_autoscaler.lifecycle.status.observed_power import KnownPower
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = (ROOT / "docs" / "reference" / "reasons.md").read_text(encoding="utf-8")
@@ -101,7 +101,7 @@ def test_every_event_has_an_anchor(sources):
 @pytest.mark.slow
 def test_every_condition_reason_has_an_anchor_and_is_listed_with_its_condition(sources):
     pairs = {pair for _, nodes in sources for pair in condition_reasons(nodes)}
-    pairs |= {("Observed", reason) for reason in POWER_REASONS.values()}
+    pairs |= {("Observed", reason) for reason in KnownPower}
     assert without_anchor(reason for _, reason in pairs) == set(), HOW_TO_ADD
     assert {
         (kind, reason) for kind, reason in pairs if reason != kind and f"`{reason}`" not in section_of(kind)

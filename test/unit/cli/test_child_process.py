@@ -1,4 +1,4 @@
-"""The exit codes of `claim MACHINE -- COMMAND`."""
+"""The exit codes of `run MACHINE -- COMMAND`."""
 
 import pytest
 
@@ -21,7 +21,7 @@ from homelab_autoscaler.cli.errors import CommandError
     ],
 )
 def test_bad_input_is_rejected_before_the_cluster_is_contacted(capsys, arguments, code, message):
-    assert main(["claim", "--kubeconfig=/missing", *arguments.split()]) == code
+    assert main(["run", "--kubeconfig=/missing", *arguments.split()]) == code
     assert message in capsys.readouterr().err
 
 

@@ -28,7 +28,7 @@ def notes_text(result):
 def test_power_state_on_is_dropped_with_hint_to_create_claim(value):
     result = migrate_object(old_node(powerState=value))
     assert "powerState" not in result.body["spec"]
-    assert "homelab-autoscaler claim pc-1" in notes_text(result)
+    assert "homelab-autoscaler on pc-1" in notes_text(result)
 
 
 @pytest.mark.parametrize("value", ["off", False])

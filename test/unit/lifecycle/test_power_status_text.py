@@ -184,7 +184,11 @@ def test_kubelet_reason_and_message_are_truncated(make):
     assert [len(part) for part in observed_power.describe_not_ready(node).split(": ")] == [128, 256]
     assert observed_power.describe_not_ready(make.node("False", "")) == "Ready is False"
     assert (
-        len(re.search(r"\((.*)\)", observed_power.describe_power(make.snapshot(node=make.node("Unknown", "r" * 500))))[1])
+        len(
+            re.search(r"\((.*)\)", observed_power.describe_power(make.snapshot(node=make.node("Unknown", "r" * 500))))[
+                1
+            ]
+        )
         == 128
     )
 

@@ -39,7 +39,7 @@ def test_second_active_claim_is_denied_with_the_command_that_joins_the_first(mak
     assert not decision.allowed
     assert causes(decision)["spec.slotRef"] == (
         'Forbidden: slot "worker-01" already has an active NodeClaim. A slot can have only one. To add your request '
-        "to that claim, run `homelab-autoscaler claim worker-01`"
+        "to that claim, run `homelab-autoscaler on worker-01`"
     )
 
 

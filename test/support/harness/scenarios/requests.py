@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final
 
 from harness.scenarios.lifecycle import ACTIVATION_PATHS, Scenario, wait_until_off, wait_until_ready
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import modes
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, PowerTest, is_under_test
 from homelab_autoscaler.slot.requests import StoredRequests
@@ -23,21 +23,21 @@ if TYPE_CHECKING:
 
 
 def user_claims(pool: PoolClient, machine: str) -> None:
-    """A user runs `claim`, and the operator creates the claim."""
+    """A user runs `on`, and the operator creates the claim."""
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
-    claims.claim(_user(pool), pool.slot(machine), None)
+    modes.set_on(_user(pool), pool.slot(machine), None)
     wait_for_ready_claim(pool)
 
 
 def user_unclaims(pool: PoolClient, machine: str) -> None:
-    """A user runs `unclaim`, and the operator releases the claim."""
-    claims.release(_user(pool), pool.slot(machine))
+    """A user runs `auto`, and the operator releases the claim."""
+    modes.set_auto(_user(pool), pool.slot(machine))
 
 
 def user_claim_expires(pool: VirtualPool, machine: str) -> None:
-    """The machine stays on until the end of `claim --for`."""
+    """The machine stays on until the end of `on --for`."""
     until = pool.now().replace(microsecond=0) + timedelta(minutes=8)
-    claims.claim(_user(pool), pool.slot(machine), until)
+    modes.set_on(_user(pool), pool.slot(machine), until)
     wait_for_ready_claim(pool)
     wait_until_off(pool, machine)
     assert pool.now() >= until
@@ -48,12 +48,12 @@ def script_outlasts_unclaim(pool: VirtualPool, machine: str) -> None:
     first, second = (ScriptRequest(_user(pool), pool.slot(machine)) for _ in range(2))
     first.renew()
     pool.until("the claim", lambda: bool(pool.claims()))
-    claims.claim(_user(pool), pool.slot(machine), None)
+    modes.set_on(_user(pool), pool.slot(machine), None)
     while not any(claim.phase == "ready" for claim in pool.claims()):
         first.renew()
         pool.pass_time(10)
     second.renew()
-    claims.release(_user(pool), pool.slot(machine))
+    modes.set_auto(_user(pool), pool.slot(machine))
     pool.pass_time(10)
     first.finish()
     pool.pass_time(90)
@@ -71,7 +71,7 @@ def user_deletes_pending_claim(pool: VirtualPool, machine: str) -> None:
     """A user deletes the claim while a lock blocks its startup. That ends the user's *on*, so nothing boots."""
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
     pool.add_foreign_lock(machine)
-    claims.claim(_user(pool), pool.slot(machine), None)
+    modes.set_on(_user(pool), pool.slot(machine), None)
     pool.until("the claim waits for the lock", lambda: any(claim.condition("Locked") for claim in pool.claims()))
     pool.delete_claim(*pool.claims())
     pool.remove_foreign_lock(machine)
@@ -88,29 +88,29 @@ def user_deletes_ready_claim(pool: VirtualPool, machine: str) -> None:
 
 def claimed_startups_fail(pool: VirtualPool, machine: str) -> None:
     """A claimed machine fails to boot. It gets new claims until the attempts are used up and the user gives up."""
-    claims.claim(_user(pool), pool.slot(machine), None)
+    modes.set_on(_user(pool), pool.slot(machine), None)
     pool.until("the third failure", lambda: any(c.status.attempt == 3 and not c.active for c in pool.claims()))
     pool.settle()
     user_unclaims(pool, machine)
 
 
 def keep_off_and_undo(pool: VirtualPool, machine: str) -> None:
-    """`keep-off` overrules a script, which counts again after the undo."""
+    """`off` overrules a script, which counts again after the undo."""
     script = ScriptRequest(_user(pool), pool.slot(machine))
     script.renew()
-    claims.keep_off(_user(pool), pool.slot(machine), None)
+    modes.set_off(_user(pool), pool.slot(machine), None)
     wait_until_off(pool, machine)
-    claims.undo_keep_off(_user(pool), pool.slot(machine))
+    modes.set_auto(_user(pool), pool.slot(machine), ends_setup=False)
     pool.until("a new claim", lambda: any(claim.wants_machine for claim in pool.claims()))
-    claims.claim(_user(pool), pool.slot(machine), None)
+    modes.set_on(_user(pool), pool.slot(machine), None)
     script.finish()
     wait_for_ready_claim(pool)
 
 
 def forced_unclaim(pool: VirtualPool, machine: str) -> None:
-    """`unclaim --force` deletes a pod that cannot be evicted. Afterwards, the machine is only kept off."""
+    """`off --force` deletes a pod that cannot be evicted. Afterwards, the machine is only kept off."""
     pool.run_protected_pod(f"node-{machine}")
-    claims.keep_off(_user(pool), pool.slot(machine), None, force=True)
+    modes.set_off(_user(pool), pool.slot(machine), None, force=True)
     wait_until_off(pool, machine)
     pool.until("the force has ended", lambda: StoredRequests.read(pool.slot(machine)).off.forced_at is None)
 

@@ -176,7 +176,7 @@ def window_opens_while_reclaimed(pool: PoolClient, machine: str) -> None:
 
 
 def on_demand_claim(pool: PoolClient, machine: str) -> None:
-    """In OnDemand mode the autoscaler claims the machine, and the claim ends when the window closes."""
+    """In OnDemand mode the autoscaler ons the machine, and the claim ends when the window closes."""
     schedule = ScheduleClient(pool)
     schedule.define(machine, ALWAYS_OPEN, mode="OnDemand", **_NO_GRACE)
     pool.until("waiting for claims", lambda: schedule.condition_reason("Scheduled") == "WaitingForClaims")

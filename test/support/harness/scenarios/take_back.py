@@ -12,7 +12,7 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.core.apps import Deployment
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.claims import keep_off, undo_keep_off
+from homelab_autoscaler.actions.modes import set_auto, set_off
 from homelab_autoscaler.power.result import ExitCode
 
 if TYPE_CHECKING:
@@ -49,10 +49,10 @@ def keep_off_undone_during_drain(pool: VirtualPool, machine: str) -> None:
     body = {"metadata": {"name": "web"}, "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": template}}
     pool.client.create_json(Deployment, body, pool.namespace)
     pool.pass_time(5)
-    keep_off(Actor(pool.client, pool.clock), pool.slot(machine), None)
+    set_off(Actor(pool.client, pool.clock), pool.slot(machine), None)
     pool.until("the drain waits", lambda: "came back" in str(pool.slot(machine).status.conditions))
     pods = pod_names()
-    undo_keep_off(Actor(pool.client, pool.clock), pool.slot(machine))
+    set_auto(Actor(pool.client, pool.clock), pool.slot(machine))
     _wait_for_successor(pool)
     assert pod_names() <= pods
     pool.client.delete(Deployment, "web", pool.namespace)

@@ -10,7 +10,7 @@ from harness.scenarios.lifecycle import Scenario, boot, wait_until_off
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.claims import keep_off
+from homelab_autoscaler.actions.modes import set_off
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
@@ -95,7 +95,7 @@ def keep_off_despite_pod(pool: VirtualPool, machine: str) -> None:
     """A machine that is kept off powers off, and the pod that woke it does not wake it again."""
     create_pending_pod(pool.client, "waiting", pool.namespace, affinity=NEVER_SCHEDULED)
     pool.until("ready", lambda: any(claim.phase == "ready" for claim in pool.claims()))
-    keep_off(Actor(pool.client, pool.clock), pool.slot(machine), None)
+    set_off(Actor(pool.client, pool.clock), pool.slot(machine), None)
 
 
 WAKE_SCENARIOS: Final = (

@@ -6,6 +6,7 @@ import contextlib
 import itertools
 from dataclasses import dataclass, field
 from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from harness.scenarios.lifecycle import READINESS_TAINT
@@ -15,10 +16,10 @@ from homelab_api.core import CoreNode, Namespace
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.actions import claims, reclaims
+from homelab_autoscaler.actions import modes, reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError
-from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
@@ -52,7 +53,7 @@ class Machine:
         running: The machine is on before its slot is created.
         slot: Fields of the slot's spec.
         claimed_without_end: A user has claimed the machine without an end, and nothing can have ended that request.
-        scripts: The commands that run with `claim MACHINE -- COMMAND`.
+        scripts: The commands that run with `run MACHINE -- COMMAND`.
         pulls_stalled: The pods of the machine's Jobs cannot start.
     """
 
@@ -130,14 +131,14 @@ class Homelab:
 
     def _claim(self, machine: Machine, duration: timedelta | None) -> str:
         until = duration and (self.cluster.time.now() + duration).replace(microsecond=0)
-        if not self._run_command(machine, claims.claim, until):
+        if not self._run_command(machine, modes.set_on, until):
             return ""
         machine.claimed_without_end = not (duration or self._is_reclaimed(machine))
         return f"a user claims it {f'for {duration}' if duration else 'without an end'}"
 
     def unclaim(self, machine: Machine) -> str:
         before = self._stored_requests(machine)
-        self._run_command(machine, claims.release)
+        self._run_command(machine, modes.set_auto)
         machine.claimed_without_end = False
         return "" if self._stored_requests(machine) == before else "a user unclaims it"
 
@@ -150,7 +151,7 @@ class Homelab:
         return "a user deletes its claim"
 
     def start_script(self, machine: Machine) -> str:
-        """Start `claim MACHINE -- COMMAND`. The script is never renewed, as if it were killed a moment later."""
+        """Start `run MACHINE -- COMMAND`. The script is never renewed, as if it were killed a moment later."""
         if (slot := self.cluster.slot(machine.name)) is None:
             return ""
         script = ScriptRequest(self._user, slot)
@@ -169,15 +170,16 @@ class Homelab:
     def keep_off(self, machine: Machine) -> str:
         seconds = self._rng.choice((None, 45, 200, 500))
         until = self.cluster.time.now().replace(microsecond=0) + timedelta(seconds=seconds) if seconds else None
-        if not self._run_command(machine, claims.keep_off, until):
+        if not self._run_command(machine, modes.set_off, until):
             return ""
         machine.claimed_without_end = False
         return f"it is kept off {f'for {seconds} s' if seconds else 'without an end'}"
 
     def undo_keep_off(self, machine: Machine) -> str:
         before = self._stored_requests(machine)
-        self._run_command(machine, claims.undo_keep_off)
-        return "" if self._stored_requests(machine) == before else "its keep-off is undone"
+        if before.off:
+            self._run_command(machine, partial(modes.set_auto, ends_setup=False))
+        return "" if self._stored_requests(machine) == before else "it is set from off to auto"
 
     @property
     def _user(self) -> Actor:

@@ -46,11 +46,11 @@ def test_explain_outside_schedule_window_shows_next_opening_and_override(make, s
 
     closed = explain(ClosedSchedule("the window opens 2026-03-05T09:00:00+01:00", None))
     assert closed.next == "The window opens 2026-03-05T09:00:00+01:00."
-    assert [action.command for action in closed.actions] == ["homelab-autoscaler claim worker-01"]
+    assert [action.command for action in closed.actions] == ["homelab-autoscaler on worker-01"]
     (action,) = explain(ClosedSchedule("the kill switch is on", None, kill_switch=True)).actions
     assert "spec.killSwitch" in action.description
     assert action.command is None
-    assert [action.command for action in explain(None).actions] == ["homelab-autoscaler claim worker-01"]
+    assert [action.command for action in explain(None).actions] == ["homelab-autoscaler on worker-01"]
 
 
 @pytest.mark.parametrize("tries_left", [0, 1, 2])

@@ -79,8 +79,8 @@ class Computer:
         with_owner: It may be reclaimed for its owner now.
         claimed_until: The end of the user's setting "on".
         kept_off_until: The end of the user's setting "off". At most one of the two is in the future.
-        forced_until: When the force of `unclaim --force` ended. It is infinite during the forced boot.
-        scripts: Each `claim -- COMMAND` that waits for it or is running.
+        forced_until: When the force of `off --force` ended. It is infinite during the forced boot.
+        scripts: Each `run -- COMMAND` that waits for it or is running.
         may_be_restored: A power test or a power cut has interrupted a request that does not otherwise wake it.
         sleeps_after: The seconds after each boot at which its own timer suspends it, unless it is in use.
         ordered_off: A power test has asked for a power-off that no pod may stop, and it has not happened yet.

@@ -20,7 +20,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.cli.cluster import Cluster
-from homelab_autoscaler.cli.commands import claim, reclaim
+from homelab_autoscaler.cli.commands import modes, reclaim
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.slot.pod_policy import PodPolicy
@@ -52,9 +52,9 @@ STEP_SECONDS: Final = 5
 _SHORT_REBOOT_SECONDS: Final = 60
 """A claim outlasts a reboot of this length."""
 _APPS: Final = {
-    "claim": claim.app,
-    "unclaim": claim.unclaim_app,
-    "keep-off": claim.keep_off_app,
+    "on": modes.on_app,
+    "off": modes.off_app,
+    "auto": modes.auto_app,
     "reclaim": reclaim.app,
     "return": reclaim.return_app,
 }
@@ -288,7 +288,7 @@ class Household(Homelab):
 
     def claim(self, computer: Computer) -> str:
         seconds, judge = self._rng.choice((math.inf, math.inf, 240, 900)), self.judges[computer.name]
-        if self._cli("claim", computer, *_for(seconds)):
+        if self._cli("on", computer, *_for(seconds)):
             computer.clear_setting(self.cluster.seconds)
             computer.claimed_until, computer.ordered_off = self.cluster.seconds + seconds, False
             judge.boots.reset()
@@ -305,7 +305,7 @@ class Household(Homelab):
             if now >= computer.kept_off_until:
                 self.judges[computer.name].check_rejection()
         self.counts["overlapping scripts"] += len(computer.scripts) > 1
-        return f"$ claim -- sleep {seconds}{error and ': '}{error}"
+        return f"$ run -- sleep {seconds}{error and ': '}{error}"
 
     def stop_script(self, computer: Computer) -> str:
         if not computer.scripts:
@@ -320,7 +320,7 @@ class Household(Homelab):
     def unclaim(self, computer: Computer, *flags: str) -> str:
         now = self.cluster.seconds
         has_setting = now < max(computer.claimed_until, computer.kept_off_until)
-        if not self._cli("unclaim", computer, *flags) and (flags or not has_setting):
+        if not self._cli("off" if flags else "auto", computer, *flags) and (flags or not has_setting):
             return ""
         computer.clear_setting(now)
         if not flags:  # `--force` only overrules them.
@@ -336,7 +336,7 @@ class Household(Homelab):
 
     def keep_off(self, computer: Computer) -> str:
         seconds = self._rng.choice((math.inf, math.inf, 60, 400))
-        assert self._cli("keep-off", computer, *_for(seconds))
+        assert self._cli("off", computer, *_for(seconds))
         computer.clear_setting(self.cluster.seconds)
         # The command rounds the end down to a whole second. One more microsecond covers floating-point errors.
         computer.set_off(self.cluster.seconds + seconds - (self.cluster.time.now().microsecond + 1) / 1e6)
@@ -345,9 +345,8 @@ class Household(Homelab):
     def undo_keep_off(self, computer: Computer) -> str:
         if computer.kept_off_until <= self.cluster.seconds:
             return ""
-        assert self._cli("keep-off", computer, "--undo")
         computer.clear_setting(self.cluster.seconds)
-        return self._last_command
+        return super().undo_keep_off(computer)  # As Home Assistant does it, which leaves an adoption in place.
 
     def reclaim(self, computer: Computer) -> str:
         if not computer.is_up or not self._cli("reclaim", computer, "--yes"):
@@ -405,9 +404,9 @@ class Household(Homelab):
 
     def _cli(self, command: str, computer: Computer, *flags: str) -> bool:
         """Run a command, and return whether it was accepted. Sometimes add `--wait`, and cancel the wait."""
-        if (command == "unclaim" or "--for" in flags) and self._rng.random() < 0.25:
+        if (command == "auto" or "--for" in flags or "--force" in flags) and self._rng.random() < 0.25:
             flags = (*flags, "--wait")
-        module = reclaim if command in {"reclaim", "return"} else claim
+        module = reclaim if command in {"reclaim", "return"} else modes
         self._last_command = " ".join(("$", command, *flags))
         with mock.patch.object(module, "open_cluster", return_value=contextlib.nullcontext(self._connection())):
             try:

@@ -1,4 +1,4 @@
-"""Runs `claim MACHINE -- COMMAND` on virtual time."""
+"""Runs `run MACHINE -- COMMAND` on virtual time."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.cli.script import ScriptClaim
+from homelab_autoscaler.cli.script import HeldMachine
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -27,7 +27,7 @@ class Script:
 
     def __init__(self, connection: Cluster, slot: Node, now: float, seconds: float) -> None:
         self.running_since = math.inf
-        self._claim = ScriptClaim(connection, slot)
+        self._claim = HeldMachine(connection, slot)
         self._seconds = seconds
         self._ends_at = now + _TIMEOUT_SECONDS
 

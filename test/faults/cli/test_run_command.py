@@ -1,4 +1,4 @@
-"""The claim of `claim MACHINE -- COMMAND` on virtual time. test/e2e/test_claim_command.py runs real commands."""
+"""The request of `run MACHINE -- COMMAND` on virtual time. test/e2e/test_run_command_process.py runs real commands."""
 
 from types import SimpleNamespace
 
@@ -23,7 +23,7 @@ def add_machine(cluster, **options):
 def start(cluster, timeout=900):
     clock = SimpleNamespace(now=cluster.clock.now, monotonic=cluster.clock.monotonic, sleep=cluster.run)
     connection = Cluster(cluster.client, clock)
-    request = script.ScriptClaim(connection, cluster.slot())
+    request = script.HeldMachine(connection, cluster.slot())
     script.wait_until_ready(connection, [request], timeout)
     return request
 
@@ -73,7 +73,7 @@ def test_command_runs_once_the_machine_is_ready(cluster, capfd):
 
 def test_script_does_not_end_a_keep_off(cluster, cli):
     add_machine(cluster)
-    cli("keep-off", "m")
+    cli("off", "m")
     with pytest.raises(CommandError, match=r"not run.*kept off"):
         start(cluster)
     assert not cluster.claims()
@@ -110,9 +110,9 @@ class TestOtherRequests:
 
     def test_script_outlasts_a_pool_claim(self, cluster, cli):
         add_machine(cluster)
-        cli("claim", "--pool", "pool")
+        cli("on", "--pool", "pool")
         request = start(cluster)
-        cli("unclaim", "--pool", "pool")
+        cli("auto", "--pool", "pool")
         work(cluster, PAST_EXPIRY, request)
         assert cluster.commands() == ["on"]
 
@@ -126,7 +126,7 @@ class TestOtherRequests:
 
 @pytest.mark.exhaustive
 class TestLostClaim:
-    @pytest.mark.parametrize("arguments", [[], ["unclaim", "--force"], ["keep-off"]], ids=["delete", "force", "off"])
+    @pytest.mark.parametrize("arguments", [[], ["off", "--force"], ["off"]], ids=["delete", "force", "off"])
     def test_script_warns_once_and_does_not_undo_a_users_power_off(self, cluster, cli, capsys, arguments):
         add_machine(cluster)
         request = start(cluster)

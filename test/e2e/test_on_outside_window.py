@@ -28,10 +28,10 @@ def test_claim_outside_window_is_allowed_unless_the_kill_switch_is_on(bare_sandb
     explained = " ".join(lab.cli("explain", "rack-1", "-v").stdout.split())
     assert f"Schedule: {closed}" in explained
 
-    assert "is claimed until" in lab.cli("claim", "rack-1").stdout
-    lab.cli("unclaim", "rack-1")
+    assert "is set to on until" in lab.cli("on", "rack-1").stdout
+    lab.cli("auto", "rack-1")
 
     lab.apply({**office, "spec": {**office["spec"], "killSwitch": True}})
-    killed = lab.cli("claim", "rack-1", check=False)
+    killed = lab.cli("on", "rack-1", check=False)
     assert killed.returncode == 1
     assert 'cannot claim rack-1: the kill switch of schedule "office" is on' in killed.stderr

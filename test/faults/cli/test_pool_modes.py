@@ -1,18 +1,19 @@
-"""`claim --pool` and `unclaim --pool` on virtual time."""
+"""`on`, `off` and `auto` with `--pool`, on virtual time."""
 
 from contextlib import nullcontext
 
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import create_pending_pod
+from virtual.standalone import PROBED
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.v2alpha1 import Call, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
-from homelab_autoscaler.cli.commands import claim as commands
-from homelab_autoscaler.cli.commands.claim import claim, unclaim
+from homelab_autoscaler.cli.commands import modes as commands
+from homelab_autoscaler.cli.commands.modes import auto, off, on
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.slot.requests import Off, StoredRequests
+from homelab_autoscaler.slot.requests import Off, StoredRequests, current_mode
 
 pytestmark = pytest.mark.faults
 
@@ -43,7 +44,7 @@ def requested(cluster):
 
 
 @pytest.mark.slow
-def test_pool_claim_reports_machines_that_it_cannot_claim_and_boots_the_others(cluster, capsys):
+def test_on_reports_a_reclaimed_machine_and_boots_the_others(cluster, capsys):
     cluster.apply_group("other")
     add_machines(cluster, "free", "kept", "reclaimed")
     cluster.annotate(cluster.slot("kept"), StoredRequests(off=Off()).to_annotation())
@@ -51,16 +52,16 @@ def test_pool_claim_reports_machines_that_it_cannot_claim_and_boots_the_others(c
     body = {"metadata": {"name": "reclaimed"}, "spec": {"slotRef": {"name": "reclaimed"}}}
     cluster.client.create_json(NodeReclaim, body, NAMESPACE)
     cluster.run(5)
-    with pytest.raises(CommandError, match=r"(?s)kept: it is kept off.*reclaimed: it is reclaimed"):
-        claim(pool="pool", wait=True)
-    assert "free is ready" in capsys.readouterr().out
-    assert requested(cluster) == {"free": {Call.MANUAL}}
-    unclaim(pool="pool", wait=True)
+    with pytest.raises(CommandError, match=r"reclaimed cannot be powered on: it is reclaimed"):
+        on(pool="pool", wait=True)
+    assert "kept is set to on until you change its mode. Before, it was set to off" in capsys.readouterr().out
+    assert requested(cluster) == {"free": {Call.MANUAL}, "kept": {Call.MANUAL}}
+    auto(pool="pool", wait=True)
     assert cluster.commands("free") == ["on", "off"]
 
 
 @pytest.mark.slow
-def test_unclaim_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluster):
+def test_auto_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluster):
     cluster.apply_group(wakeOnDemand={})
     add_machines(cluster, "woken", "scheduled", "scaled")
     cluster.apply_schedule(slot="scheduled", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
@@ -69,10 +70,10 @@ def test_unclaim_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluste
     create_pending_pod(cluster.client, "job", NAMESPACE, nodeName="node-woken")
     cluster.run(5)
     before = requested(cluster)
-    claim(pool="pool", wait=True)
+    on(pool="pool", wait=True)
     cluster.run(5)
     assert requested(cluster) == {name: sources | {Call.MANUAL} for name, sources in before.items()}
-    unclaim(pool="pool", wait=True)
+    auto(pool="pool", wait=True)
     cluster.run(30)
     assert requested(cluster) == before
     assert [cluster.commands(name) for name in before] == [["on"]] * 3
@@ -82,15 +83,15 @@ def test_unclaim_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluste
 def test_for_and_until_cannot_be_combined(cluster):
     add_machines(cluster, "m")
     with pytest.raises(UsageError, match="cannot be used together"):
-        claim(pool="pool", duration="2h", until="18:00")
+        on(pool="pool", duration="2h", until="18:00")
 
 
-def test_pool_claim_is_released_after_a_failed_boot(cluster):
+def test_auto_ends_on_after_a_failed_boot(cluster):
     add_machines(cluster, "m")
     cluster.set_power_script("on", "m", code=1, commands_sent=0)
-    claim(pool="pool")
+    on(pool="pool")
     cluster.until("claimed again", lambda: len(cluster.claims()) > 1, step=5)
-    unclaim(pool="pool")
+    auto(pool="pool")
     cluster.set_power_script("on", "m", code=0, commands_sent=1)
     cluster.run(400)
     assert (requested(cluster), cluster.power()) == ({}, "off")
@@ -98,16 +99,16 @@ def test_pool_claim_is_released_after_a_failed_boot(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_restored", [False, True])
-def test_pool_claim_is_released_during_or_after_a_power_cut(cluster, is_restored):
+def test_auto_ends_on_during_or_after_a_power_cut(cluster, is_restored):
     cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "10s"})
     add_machines(cluster, "m")
-    claim(pool="pool", wait=True)
+    on(pool="pool", wait=True)
     cluster.ups.report(LOW_BATTERY)
     cluster.until("shed", lambda: not any(entry.holds_machine for entry in cluster.claims()), step=5)
     cluster.ups.report(MAINS)
     if is_restored:
         cluster.until("restored", lambda: requested(cluster), step=5)
-    unclaim(pool="pool")
+    auto(pool="pool")
     cluster.run(60)
     assert requested(cluster) == {}
 
@@ -115,4 +116,15 @@ def test_pool_claim_is_released_during_or_after_a_power_cut(cluster, is_restored
 @pytest.mark.parametrize("arguments", [{}, {"machines": ["m"], "pool": "pool"}, {"pool": "pool", "force": True}])
 def test_ambiguous_arguments_are_rejected(arguments):
     with pytest.raises(UsageError):
-        unclaim(**arguments)
+        off(**arguments)
+
+
+def test_pool_modes_include_standalone_machines_and_leave_an_untested_machine_on(cluster):
+    add_machines(cluster, "new", on=True)
+    cluster.annotate(cluster.slot("new"), StoredRequests(untested=True).to_annotation())
+    add_machines(cluster, "nas", slot=PROBED, join_refused=True)
+    on(pool="pool")
+    assert [current_mode(cluster.slot(name), cluster.time.now())[0] for name in ("nas", "new")] == ["on", "on"]
+    auto(pool="pool")
+    cluster.run(200)
+    assert (cluster.commands("new"), requested(cluster)) == ([], {"new": {Call.POWER_TEST}})

@@ -1,4 +1,4 @@
-"""`unclaim` leaves a machine on for whatever still needs it, and names that."""
+"""`auto` leaves a machine on for whatever still needs it, and names that."""
 
 from dataclasses import replace
 
@@ -10,7 +10,7 @@ from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.actions import reclaims
 from homelab_autoscaler.actions.base import Actor
-from homelab_autoscaler.actions.script_claims import ScriptRequest
+from homelab_autoscaler.actions.script_requests import ScriptRequest
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.slot.requests import StoredRequests
 
@@ -46,12 +46,12 @@ def assert_undisturbed(cluster, need, commands=("on",)):
 
 
 @pytest.mark.slow
-def test_backup_survives_claim_and_unclaim_and_the_machine_powers_off_after_it(cluster, cli):
+def test_backup_survives_on_and_auto_and_the_machine_powers_off_after_it(cluster, cli):
     add_machine(cluster)
     add_need(cluster, "pod")
-    cli("claim", "m", "--wait")
-    output = cli("unclaim", "m", "--wait")
-    assert "m is released, and is still requested by: pod lab/backup" in output
+    cli("on", "m", "--wait")
+    output = cli("auto", "m", "--wait")
+    assert "m is requested by pod lab/backup" in output
     assert output.endswith("m is still requested by pod lab/backup")
     assert_undisturbed(cluster, "pod")
     cluster.client.delete(Pod, "backup", NAMESPACE)
@@ -62,15 +62,15 @@ def test_backup_survives_claim_and_unclaim_and_the_machine_powers_off_after_it(c
 @pytest.mark.parametrize("need", NEEDS)
 @pytest.mark.parametrize("held_for", [None, 0, 20], ids="claimed for {}".format)
 @pytest.mark.parametrize("boot_seconds", [3, 60])
-def test_needed_machine_stays_on_however_often_it_is_unclaimed(cluster, cli, need, held_for, boot_seconds):
+def test_needed_machine_stays_on_however_often_it_is_set_to_auto(cluster, cli, need, held_for, boot_seconds):
     add_machine(cluster, boot_seconds=boot_seconds)
     add_need(cluster, need)
     if held_for is not None:
-        cli("claim", "m")
+        cli("on", "m")
         if held_for:
             cluster.run(held_for)
     for _ in range(2):
-        assert NEEDS[need] in cli("unclaim", "m", "--wait")
+        assert NEEDS[need] in cli("auto", "m", "--wait")
     assert_undisturbed(cluster, need)
 
 
@@ -79,46 +79,45 @@ def test_needed_machine_stays_on_however_often_it_is_unclaimed(cluster, cli, nee
 def test_force_powers_off_a_needed_machine(cluster, cli, need):
     add_machine(cluster)
     add_need(cluster, need)
-    assert cli("unclaim", "m", "--force", "--wait").endswith("m is off")
+    assert cli("off", "m", "--force", "--wait").endswith("m is off")
     cluster.run(120)
     assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("need", NEEDS)
-def test_claim_and_unclaim_while_the_operator_is_down_leave_a_needed_machine_on(cluster, cli, need):
+def test_on_and_auto_while_the_operator_is_down_leave_a_needed_machine_on(cluster, cli, need):
     add_machine(cluster)
     add_need(cluster, need)
     cluster.kill_operator()
-    cli("claim", "m")
-    cli("unclaim", "m")
+    cli("on", "m")
+    cli("auto", "m")
     cluster.run(10)
     cluster.start()
     assert_undisturbed(cluster, need)
 
 
-def test_wait_does_not_end_for_the_power_test_that_unclaim_has_cleared(cluster, cli):
+def test_wait_does_not_end_for_the_power_test_that_auto_has_cleared(cluster, cli):
     add_machine(cluster, on=True)
     cluster.annotate(cluster.slot(), StoredRequests(untested=True).to_annotation())
-    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready")
-    assert cli("unclaim", "m", "--wait").endswith("m is off")
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "On")
+    assert cli("auto", "m", "--wait").endswith("m is off")
 
 
-def test_overruled_command_is_not_listed_as_keeping_the_machine_on(cluster, cli):
+def test_command_that_off_has_overruled_counts_again(cluster, cli):
     add_machine(cluster)
     ScriptRequest(Actor(cluster.client, cluster.clock), cluster.slot()).renew()
-    cli("keep-off", "m")
+    cli("off", "m")
     cluster.run(2)
-    assert cli("unclaim", "--pool", "pool") == "m is not claimed."
-    assert "still requested by: a command" in cli("unclaim", "m")
+    assert "m is requested by a command" in cli("auto", "m")
 
 
 def test_no_power_off_is_announced_for_a_reclaimed_machine(cluster, cli):
     add_machine(cluster, on=True)
     reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.slot())
-    cli("keep-off", "m")
+    cli("off", "m")
     cluster.run(5)
-    assert cli("unclaim", "m") == "m is no longer kept off"
+    assert cli("auto", "m").endswith("until further notice")
 
 
 def restart_with_provider(cluster):
@@ -147,19 +146,19 @@ def assert_left_to_autoscaler(cluster):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("call", [Call.MANUAL, Call.INCREASE_SIZE, Call.ADOPT])
-def test_unclaim_leaves_a_machine_with_pods_to_cluster_autoscaler(cluster, cli, call, restarts):
+def test_auto_leaves_a_machine_with_pods_to_cluster_autoscaler(cluster, cli, call, restarts):
     add_autoscaled_machine(cluster, call)
     cluster.create_pod("backup")
     if restarts:
         restart_with_provider(cluster)
-    assert "still requested by Cluster Autoscaler" in cli("unclaim", "m", "--wait")
+    assert "still requested by Cluster Autoscaler" in cli("auto", "m", "--wait")
     assert_left_to_autoscaler(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("command", ["claim", "keep-off"])
+@pytest.mark.parametrize("command", ["on", "off"])
 def test_expiry_leaves_a_machine_with_pods_to_cluster_autoscaler(cluster, cli, command):
-    add_autoscaled_machine(cluster, Call.MANUAL if command == "claim" else Call.INCREASE_SIZE)
+    add_autoscaled_machine(cluster, Call.MANUAL if command == "on" else Call.INCREASE_SIZE)
     cluster.create_pod("backup")
     cluster.create_pdb("backup", {"app": "backup"})
     cli(command, "m", "--for", "1m")
@@ -172,26 +171,26 @@ def test_cluster_autoscaler_gets_no_machine_that_is_empty_or_forced_off(cluster,
     add_autoscaled_machine(cluster)
     if is_forced:
         cluster.create_pod("backup")
-    assert "m is off" in cli("unclaim", "m", "--wait", *["--force"] * is_forced)
+    assert "m is off" in cli(*(["off", "--force"] if is_forced else ["auto"]), "m", "--wait")
 
 
 @pytest.mark.exhaustive
-def test_unclaim_keeps_the_pods_of_a_machine_that_was_claimed_beyond_max_size(cluster, cli):
+def test_auto_keeps_the_pods_of_a_machine_that_was_claimed_beyond_max_size(cluster, cli):
     add_autoscaled_machine(cluster)
     cluster.apply_group(maxSize=0)
     cluster.create_pod("backup")
-    assert "unless it runs pods" in cli("unclaim", "m")
+    assert "unless it runs pods" in cli("auto", "m")
     assert_left_to_autoscaler(cluster)
 
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("recovers", [True, False])
-def test_unclaim_waits_for_an_unusable_node_until_it_recovers_or_its_pods_end(cluster, cli, recovers):
+def test_auto_waits_for_an_unusable_node_until_it_recovers_or_its_pods_end(cluster, cli, recovers):
     add_autoscaled_machine(cluster)
     cluster.create_pod("backup")
     cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False)
     cluster.run(15)
-    assert "unless it runs pods" in cli("unclaim", "m")
+    assert "unless it runs pods" in cli("auto", "m")
     cluster.run(60)
     assert not cluster.get(Pod, "backup").deleting
     if recovers:

@@ -1,4 +1,4 @@
-"""`claim MACHINE -- COMMAND` as a process."""
+"""`run MACHINE -- COMMAND` as a process."""
 
 import os
 import pty
@@ -21,7 +21,7 @@ sys.exit(99 if signal.sigtimedwait(watched, 1) else first)
 
 
 def start(lab, *command, prefix=("setsid",), **options):
-    claim = [sys.executable, "-m", "homelab_autoscaler.cli", "claim", f"--kubeconfig={lab.place['kubeconfig']}"]
+    claim = [sys.executable, "-m", "homelab_autoscaler.cli", "run", f"--kubeconfig={lab.place['kubeconfig']}"]
     arguments = ["env", "--default-signal", *prefix, *claim, "rack-1", "--", *command]
     return subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True, **{"stdin": subprocess.PIPE, **options})
 
@@ -56,7 +56,7 @@ def test_nohup_protects_the_command(lab):
 
 
 def test_command_is_not_run_for_a_machine_that_is_kept_off(lab, tmp_path):
-    lab.cli("keep-off", "rack-2")
-    done = lab.cli_process("claim", "rack-2", "--", "touch", str(tmp_path / "ran"), check=False)
+    lab.cli("off", "rack-2")
+    done = lab.cli_process("run", "rack-2", "--", "touch", str(tmp_path / "ran"), check=False)
     assert (done.returncode, done.stdout, (tmp_path / "ran").exists()) == (1, "", False)
     assert "kept off" in done.stderr
