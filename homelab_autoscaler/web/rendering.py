@@ -18,7 +18,6 @@ from markupsafe import Markup
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus
 from homelab_autoscaler.claim.wording import describe_reason, describe_state
-from homelab_autoscaler.lifecycle.status.observed_power import KnownPower
 from homelab_autoscaler.views.history import DAY
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.views.times import format_time_span
@@ -40,14 +39,7 @@ _CURRENT_WIDTH: Final = 30
 """In SVG units. The current status continues this far past now, because a widened span may cover its start."""
 _RECENT_PERIOD: Final = timedelta(minutes=10)
 """The period of the enlarged timeline, which zooms in on the most recent statuses."""
-_DRAWN_ON_TOP: Final = (
-    DisplayStatus.PENDING,
-    DisplayStatus.NOT_READY,
-    DisplayStatus.SCALING_DOWN,
-    DisplayStatus.DRAINING,
-    DisplayStatus.POWERING_OFF,
-    DisplayStatus.BOOTING,
-)
+_DRAWN_ON_TOP: Final = (DisplayStatus.PROBLEM, DisplayStatus.STOPPING, DisplayStatus.STARTING)
 _DRAWING_ORDER: Final = (*(status for status in DisplayStatus if status not in _DRAWN_ON_TOP), *_DRAWN_ON_TOP)
 """From bottom to top. Short spans are widened and overlap their neighbors, so the short statuses go on top."""
 
@@ -70,7 +62,6 @@ def _environment() -> Environment:
     )
     environment.globals.update(
         DAY=DAY,
-        NO_NODE=KnownPower.NO_NODE,
         STATUSES=tuple(DisplayStatus),
         RECENT_PERIOD=_RECENT_PERIOD,
         TIMELINE_WIDTH=_TIMELINE_WIDTH + _CURRENT_WIDTH,

@@ -119,15 +119,8 @@ class _TimedBody(ActionBody):
         return local.isoformat()
 
 
-class ClaimBody(_TimedBody):
-    """Without `for` and `until`, the machine stays on until it is released."""
-
-    force: bool = False
-    """Has no effect. A user's request always counts outside the windows of a schedule."""
-
-
-class KeepOffBody(_TimedBody):
-    """Without `for` and `until`, the machine is kept off until that is undone."""
+class ModeBody(_TimedBody):
+    """Without `for` and `until`, the mode lasts until a user changes it. Otherwise it then becomes auto."""
 
 
 class FreezeBody(_TimedBody):

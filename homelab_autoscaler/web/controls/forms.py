@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING, Final
 from homelab_autoscaler.util.time_zones import zone_names, zone_or_utc
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.web.auth import csrf_field
-from homelab_autoscaler.web.controls.bodies import MAX_REASON_LENGTH
+from homelab_autoscaler.web.controls.bodies import MAX_REASON_LENGTH, ModeBody
 from homelab_autoscaler.web.controls.menus import action_url
-from homelab_autoscaler.web.controls.table import KEEP_OFF
 from homelab_autoscaler.web.layout import Notice, Page, redirect_with_notice
 from homelab_autoscaler.web.rendering import machine_url, render
 from homelab_autoscaler.web.urls import DASHBOARD
@@ -40,8 +39,7 @@ async def submit_form(runner: ActionRunner, call: ActionCall, request: web.Reque
     sent = {key: str(value) for key, value in (*request.query.items(), *(await request.post()).items())}
     try:
         outcome = await asyncio.to_thread(runner.perform, call, _request_body(sent))
-        text = sentence(outcome.summary) or " ".join(map(sentence, outcome.messages))
-        notice = Notice(text, " ".join(map(sentence, outcome.warnings)))
+        notice = Notice(" ".join(map(sentence, outcome.messages)), " ".join(map(sentence, outcome.warnings)))
     except RequestError as error:
         if error.status is HTTPStatus.UNPROCESSABLE_ENTITY:
             return await asyncio.to_thread(_form_page, runner, call, request, sent, error)
@@ -55,7 +53,7 @@ def _request_body(sent: dict[str, str]) -> dict[str, object]:
     """Convert form values to the body of a JSON request."""
     body: dict[str, object] = {key: value for key, value in sent.items() if key not in {"csrf_token", "back"}}
     body.setdefault("revision", "")  # Unlike a program, a form must always say which state it showed.
-    if body.pop("no_end", None):
+    if body.pop("no_end", None) or "for" in body:  # These buttons replace the field, which always has a value.
         body.pop("until", None)
     return body
 
@@ -75,7 +73,7 @@ def _form_page(
     form = {
         "url": action_url(control, call.namespace, call.name, query),
         "cancel_url": _back_url(call, request),
-        "has_optional_end": control is KEEP_OFF,
+        "has_optional_end": control.body is ModeBody,
         "fields": control.body.field_names(),
         "sent": sent,
         "zone": zone,

@@ -5,13 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote, urlencode
 
+from homelab_autoscaler.slot.requests import Mode
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.web.controls.table import CONTROLS, Control, Offer
 from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
 from homelab_autoscaler.web.urls import DASHBOARD
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable
 
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.views.models import Action as Suggestion
@@ -36,12 +37,15 @@ class Section(NamedTuple):
 
 
 class Menu(NamedTuple):
-    """A menu. `name` is that of its target. `is_primary` highlights a machine that can be powered on."""
+    """The actions that a user can use now. `name` is that of their target."""
 
-    label: str
     name: str
-    is_primary: bool
     sections: tuple[Section, ...]
+
+    @property
+    def modes(self) -> dict[str, Section]:
+        """The sections of a machine's three-way control, by mode."""
+        return {section.subcommand: section for section in self.sections if section.subcommand in tuple(Mode)}
 
     def not_covered(self, suggestions: Iterable[Suggestion]) -> list[Suggestion]:
         """Return the suggestions of an explanation for which the menu has no entry."""
@@ -60,12 +64,15 @@ def build_menu(user: User, target: Target, back: str = "") -> Menu | None:
     targets: list[Target] = [target]
     if isinstance(target, MachineTarget) and target.schedule:
         targets.append(target.schedule)
-    offers = [(one, control, offer) for one in targets for control, offer in _offers(user, one)]
-    if not offers:
-        return None
-    sections = tuple(_section(one, control, offer, back) for one, control, offer in offers)
-    primary = next((offer for _, _, offer in offers if offer.is_primary), None)
-    return Menu(primary.label if primary else "Actions", target.obj.name, primary is not None, sections)
+    sections = tuple(
+        _section(one, control, offer, back)
+        for one in targets
+        for control in CONTROLS
+        if isinstance(one, control.target)
+        and isinstance(offer := control.offer(one), Offer)
+        and user.may(control.action, one.obj)
+    )
+    return Menu(target.obj.name, sections) if sections else None
 
 
 def overview_menus(
@@ -89,14 +96,6 @@ def action_url(control: Control[Any, Any], namespace: str, name: str, query: dic
     path = control.path.format(namespace=quote(namespace, safe=""), name=quote(name, safe=""))
     parameters = urlencode({key: value for key, value in query.items() if value})
     return f"{DASHBOARD}{path}?{parameters}".rstrip("?")
-
-
-def _offers(user: User, target: Target) -> Iterator[tuple[Control[Any, Any], Offer]]:
-    for control in CONTROLS:
-        if isinstance(target, control.target):
-            offer = control.offer(target)
-            if isinstance(offer, Offer) and control.is_permitted(user, target):
-                yield control, offer
 
 
 def _section(target: Target, control: Control[Any, Any], offer: Offer, back: str) -> Section:

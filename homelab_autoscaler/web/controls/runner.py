@@ -149,9 +149,9 @@ class ActionRunner:
         The first check uses the cached target, so that a user without permission cannot cause these reads.
         """
         user, control = call.user, call.control
-        if control.is_permitted(user, cached):
+        if user.may(control.action, cached.obj):
             target = cached.read_again(self._source.client)
-            if control.is_permitted(user, target):
+            if user.may(control.action, target.obj):
                 return target
         denial = (
             f'User "{user.name}" may not use the action "{control.action}" on {cached.noun} {call.name}. Ask an '

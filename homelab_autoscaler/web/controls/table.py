@@ -3,33 +3,25 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
-from homelab_api.v2alpha1 import DisplayStatus, NodeClaim
-from homelab_autoscaler.actions import claims, freezes, reclaims, schedules
+from homelab_api.v2alpha1 import NodeClaim, SlotPhase
+from homelab_autoscaler.actions import freezes, modes, reclaims, schedules
 from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.actions.errors import InvalidInputError
 from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_to_evict
-from homelab_autoscaler.lifecycle.rules import activity
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
-from homelab_autoscaler.views.power_off import describe_power_off, power_off_caveat, why_stays_on
-from homelab_autoscaler.web.controls.bodies import (
-    ActionBody,
-    ClaimBody,
-    ExtendBody,
-    FreezeBody,
-    KeepOffBody,
-    ReclaimBody,
-)
+from homelab_autoscaler.views.power_off import describe_power_off, why_stays_on
+from homelab_autoscaler.web.controls.bodies import ActionBody, ExtendBody, FreezeBody, ModeBody, ReclaimBody
 from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.actions.base import Actor, Outcome
     from homelab_autoscaler.web.auth import User
 
@@ -53,17 +45,15 @@ class Offer(NamedTuple):
     """How an action is presented in its target's current state.
 
     Attributes:
-        label: A short imperative, such as "Power on".
+        label: A short imperative, such as "Set to on".
         effect: What the action does, in sentences.
         removes: Lists the pods that the action removes. None if it removes none.
-        is_primary: The menu is highlighted and has this label.
         choices: Replaces the action's entries in the menu. Empty keeps them.
     """
 
     label: str
     effect: str
     removes: Callable[[Actor], AffectedPods] | None = None
-    is_primary: bool = False
     choices: tuple[MenuChoice, ...] = ()
 
 
@@ -98,97 +88,62 @@ class Control(Generic[S, B]):
         """The route, below the prefix of the pages or of the API."""
         return f"/{self.target.collection}/{{namespace}}/{{name}}/{self.action}"
 
-    def is_permitted(self, user: User, target: S) -> bool:
-        """Return whether RBAC allows the user this action."""
-        replaces_off = self.action is Action.CLAIM and isinstance(target, MachineTarget) and target.keep_off
-        return user.may(self.action, target.obj) and (not replaces_off or user.may(Action.UNDO_KEEP_OFF, target.obj))
-
 
 _RECLAIMED: Final = (
     "The machine leaves the cluster immediately and the operator does not power it on or off until it is returned. "
     "Its pods are deleted with a grace period of one second, ignoring PodDisruptionBudgets."
 )
-_RELEASED: Final = "The user's request, or the machine's adoption, ends."
-_RETURNED: Final = "The machine can be claimed again."
+_RETURNED: Final = "The operator can power the machine on and off again."
+_UNTESTED: Final = "Remote power-on has not been tested. Once the machine is off, you may need its power button."
+_DELETING: Final = NotOffered("is being deleted")
 _NOT_RECLAIMED: Final = NotOffered("is not reclaimed")
 _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
 
 
-def _describe_shutdown(slot: Node | None, *, by_user: bool = True) -> str:
-    if slot and (slot.spec.probe or why_stays_on(slot)):
-        return f"The machine is {describe_power_off(slot, by_user=by_user)}."
-    caveat = power_off_caveat(slot) if slot else ""
-    return f"The machine is drained, which respects PodDisruptionBudgets, and then powered off{caveat}."
-
-
-def _claim_obstacle(machine: MachineTarget) -> str:
+def _offer_on(machine: MachineTarget) -> Offer | NotOffered:
     objects, slot = machine.objects, machine.obj
     obstacles = (
-        (not objects.has_read(NodeClaim), "has claims that cannot be read. Ask for permission to list NodeClaims"),
-        (slot.deleting, "is being deleted"),
+        (not objects.has_read(NodeClaim), "has requests that cannot be read. Ask for permission to list NodeClaims"),
+        (slot.deleting, _DELETING.text),
         (objects.reclaim is not None, "is reclaimed. Return it first"),
-        (slot.status.display_status is DisplayStatus.UNMANAGED, "is not managed. Correct its slot first"),
         (why_claim_rejected(slot, objects.group), "is in a power cut. Try again when its pool has resumed"),
         (machine.schedule and machine.schedule.state.kill_switch, "has a schedule whose spec.killSwitch is true"),
     )
-    return next((text for applies, text in obstacles if applies), "")
+    offer = Offer("Set to on", "The machine is powered on and stays on. When the time ends, its mode is auto.")
+    return next((NotOffered(text) for applies, text in obstacles if applies), offer)
 
 
-def _offer_claim(machine: MachineTarget) -> Offer | NotOffered:
-    if obstacle := _claim_obstacle(machine):
-        return NotOffered(obstacle)
-    is_off = machine.obj.status.display_status in {None, DisplayStatus.OFF, DisplayStatus.UNKNOWN}
-    afterwards = describe_power_off(machine.obj, by_user=False)
-    effect = f"The machine stays on until this request ends. If no other request counts then, it is {afterwards}."
-    if setting := machine.keep_off or machine.stored.on:
-        effect += f" It is no longer {setting.describe()}."
-    return Offer("Power on" if is_off else "Keep on", effect, is_primary=is_off)
+def _offer_off(machine: MachineTarget) -> Offer | NotOffered:
+    slot, effect = machine.obj, "Nothing will wake the machine while it is set to off, not even a pod or a schedule."
+    if slot.deleting:
+        return _DELETING
+    if reason := why_stays_on(slot):
+        return Offer("Set to off", f'For this machine, off only means "do not wake", because {reason}. {effect}')
+    if machine.objects.reclaim or (machine.claim is None and slot.status.phase is SlotPhase.OFF):
+        return Offer("Set to off", effect)
+    return Offer("Set to off", f"The machine is {describe_power_off(slot)}. {effect}", partial(_evicted_pods, machine))
 
 
-def _claim(actor: Actor, _: User, machine: MachineTarget, body: ClaimBody) -> Outcome:
-    return claims.claim(actor, machine.obj, body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION))
+def _offer_auto(machine: MachineTarget) -> Offer:
+    slot, stored = machine.obj, machine.stored
+    effect = f"While nothing requests the machine, it is {describe_power_off(slot, by_user=False)}."
+    return Offer(
+        "Set to auto",
+        f"{effect} {_UNTESTED}" if stored.untested else effect,
+        partial(_evicted_pods, machine) if machine.is_drained_by_auto else None,
+        choices=(MenuChoice(),) if stored.adopted or stored.untested else (),
+    )
 
 
-def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
-    slot = machine.obj
-    if machine.keep_off or not machine.stored.is_releasable:  # A release would also end the keep-off.
-        return NotOffered("has no request that a user can release")
-    if others := ", ".join(machine.other_requesters):
-        return Offer("Release", f"{_RELEASED} The machine stays on for {others}.")
-    if machine.claim is None or why_stays_on(slot, by_user=False):
-        return Offer("Release", _RELEASED)
-    effect = f"{_describe_shutdown(slot, by_user=False)} It stays on while another request counts."
-    return Offer("Power off (release)", effect, lambda actor: pods_to_evict(actor, slot))
-
-
-def _offer_keep_off(machine: MachineTarget) -> Offer | NotOffered:
-    if machine.obj.deleting:
-        return NotOffered("is being deleted")
-    label = "Change the keep-off" if machine.keep_off else "Keep off"
-    effect = "No pod, schedule or other source can power the machine on until the keep-off ends."
-    if why_stays_on(machine.obj):
-        return Offer(label if machine.keep_off else "Do not wake", effect)
-    if machine.obj.spec.probe and machine.obj.status.display_status is DisplayStatus.KEPT_ON and not machine.keep_off:
-        label = "Power off (keep off)"  # There is no claim to release.
-    elif machine.claim is None and activity.reported_wait(machine.obj) is None:
-        return Offer(label, effect)
-    return Offer(label, f"{_describe_shutdown(machine.obj)} {effect}", lambda actor: pods_to_evict(actor, machine.obj))
-
-
-def _keep_off(actor: Actor, _: User, machine: MachineTarget, body: KeepOffBody) -> Outcome:
-    return claims.keep_off(actor, machine.obj, body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION))
-
-
-def _offer_undo_keep_off(machine: MachineTarget) -> Offer | NotOffered:
-    effect = "Pods, schedules and other sources can power the machine on again."
-    return Offer("Undo the keep-off", effect) if machine.keep_off else NotOffered("is not kept off")
+def _evicted_pods(machine: MachineTarget, actor: Actor) -> AffectedPods:
+    return pods_to_evict(actor, machine.obj)
 
 
 def _offer_reclaim(machine: MachineTarget) -> Offer | NotOffered:
     if machine.objects.reclaim is not None:
         return _ALREADY_RECLAIMED
     if machine.obj.deleting:
-        return NotOffered("is being deleted")
+        return _DELETING
     if machine.obj.spec.probe:
         return Offer("Reclaim", "The operator does not power the machine on or off until it is returned.")
     return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, machine.obj))
@@ -247,11 +202,8 @@ def _offer_extend(schedule: ScheduleTarget) -> Offer | NotOffered:
     if obstacle := _override_obstacle(schedule):
         return obstacle
     if not state.in_window:
-        # Durations in the menu would look the same as those of "Power on". The form explains the difference.
-        effect = (
-            'An extra window opens now, and the schedule applies as in its normal hours. Unlike "Power on", this does '
-            "not claim the machine in your name."
-        )
+        # Durations in the menu would look the same as those of the mode On. The form explains the difference.
+        effect = "An extra window opens now, and the schedule applies as in its normal hours. The mode does not change."
         return Offer("Open the schedule", effect, choices=(MenuChoice(),))
     if state.change is None and not schedule.obj.spec.schedule.is_reference:
         return NotOffered("has a window that never closes")
@@ -273,9 +225,8 @@ def _offer_skip(schedule: ScheduleTarget) -> Offer | NotOffered:
 def _offer_closing(schedule: ScheduleTarget, label: str, effect: str) -> Offer:
     who = "a pod or a user" if schedule.obj.spec.allows_claims_outside_windows else "a user"
     unless = f" It stays on while {who} requests it." if schedule.obj.spec.slot_ref else ""
-    return Offer(
-        label, f"{effect} {_describe_shutdown(schedule.slot, by_user=False)}{unless}", _scheduled_pods(schedule)
-    )
+    power_off = describe_power_off(schedule.slot, by_user=False) if schedule.slot else "drained and powered off"
+    return Offer(label, f"{effect} The machine is {power_off}.{unless}", _scheduled_pods(schedule))
 
 
 def _offer_follow(schedule: ScheduleTarget) -> Offer | NotOffered:
@@ -306,50 +257,44 @@ def _offer_unfreeze(pool: PoolTarget) -> Offer | NotOffered:
 
 _IMMEDIATELY: Final = (MenuChoice(fields={}),)
 
-KEEP_OFF: Final = Control(
-    Action.KEEP_OFF,
-    MachineTarget,
-    "Power a machine off, and let nothing power it on again.",
-    KeepOffBody,
-    _offer_keep_off,
-    _keep_off,
-    subcommand="keep-off",
-)
-
 CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     Control(
-        Action.CLAIM,
+        Action.ON,
         MachineTarget,
-        "Keep a machine on. This replaces an earlier request of a user, and a keep-off.",
-        ClaimBody,
-        _offer_claim,
-        _claim,
-        (
-            MenuChoice("1h", {"for": "1h"}),
-            MenuChoice("4h", {"for": "4h"}),
-            MenuChoice("Until a time"),
-            MenuChoice("Until released", {}),
+        "Keep a machine on. This replaces its earlier mode.",
+        ModeBody,
+        _offer_on,
+        lambda actor, _, machine, body: modes.set_on(
+            actor, machine.obj, body.end(actor.clock.now(), modes.MAX_DURATION)
         ),
-        subcommand="claim",
+        (
+            MenuChoice("1 hour", {"for": "1h"}),
+            MenuChoice("4 hours", {"for": "4h"}),
+            MenuChoice("Until a time"),
+            MenuChoice("No end", {}),
+        ),
+        subcommand="on",
     ),
     Control(
-        Action.RELEASE,
+        Action.OFF,
         MachineTarget,
-        "End a user's request or an adoption. The machine is powered off unless another request counts.",
-        ActionBody,
-        _offer_release,
-        lambda actor, _, machine, __: claims.release(actor, machine.obj),
-        subcommand="unclaim",
+        "Power a machine off, and let nothing wake it. This replaces its earlier mode.",
+        ModeBody,
+        _offer_off,
+        lambda actor, _, machine, body: modes.set_off(
+            actor, machine.obj, body.end(actor.clock.now(), modes.MAX_DURATION)
+        ),
+        subcommand="off",
     ),
-    KEEP_OFF,
     Control(
-        Action.UNDO_KEEP_OFF,
+        Action.AUTO,
         MachineTarget,
-        "End the keep-off of a machine.",
+        "Let a machine follow its requests. This also ends an adoption and the wait for a first power test.",
         ActionBody,
-        _offer_undo_keep_off,
-        lambda actor, _, machine, __: claims.undo_keep_off(actor, machine.obj),
+        _offer_auto,
+        lambda actor, _, machine, __: modes.set_auto(actor, machine.obj),
         _IMMEDIATELY,
+        subcommand="auto",
     ),
     Control(
         Action.RECLAIM,

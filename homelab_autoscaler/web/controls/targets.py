@@ -16,7 +16,7 @@ from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
 from homelab_autoscaler.schedule.window import is_window_open
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.requests import Off, StoredRequests, find_keep_off
+from homelab_autoscaler.slot.requests import StoredRequests
 from homelab_autoscaler.views.machine import MachineObjects, find_machine
 from homelab_autoscaler.web.visibility import not_found
 
@@ -140,15 +140,11 @@ class MachineTarget:
         return StoredRequests.read(self.obj)
 
     @property
-    def other_requesters(self) -> list[str]:
-        """Who keeps the machine on after a release."""
-        released = {MANUAL.call, ADOPTION.call, POWER_TEST.call}
-        return [one.requester for one in self.obj.status.requests if not (one.overruled_by or one.source in released)]
-
-    @property
-    def keep_off(self) -> Off | None:
-        """The keep-off that is in effect, or None."""
-        return find_keep_off(self.obj, self.at)
+    def is_drained_by_auto(self) -> bool:
+        """Whether the mode auto would end the last request of a node."""
+        stored, ended = self.stored, {MANUAL.call, ADOPTION.call, POWER_TEST.call}
+        is_last = all(request.overruled_by or request.source in ended for request in self.obj.status.requests)
+        return bool(stored.on or stored.adopted or stored.untested) and is_last and not self.obj.spec.probe
 
     @property
     def revision(self) -> str:
@@ -157,10 +153,9 @@ class MachineTarget:
         return _digest(
             self.obj.uid,
             claim and claim.uid,
-            (stored.on, stored.adopted, stored.untested),  # Running commands change their entries all the time.
-            stored.is_releasable and bool(self.other_requesters),
+            (stored.on, stored.off, stored.adopted, stored.untested),  # The entries of `run` change all the time.
+            self.is_drained_by_auto,
             reclaim and (reclaim.uid, reclaim.deleting),
-            self.keep_off,
         )
 
     @property
