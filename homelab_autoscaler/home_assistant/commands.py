@@ -12,7 +12,7 @@ import structlog
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.actions import claims, freezes, reclaims
+from homelab_autoscaler.actions import freezes, modes, reclaims
 from homelab_autoscaler.actions.base import Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.lookup import list_slot_schedules
@@ -146,8 +146,8 @@ class CommandRunner:
         if duration is None and turn_on == (find_keep_off(slot, now) is not None):
             return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a keep-off.
         if turn_on:
-            return claims.keep_off(self.actor, slot, now + duration if duration else None)
-        return claims.undo_keep_off(self.actor, slot)
+            return modes.set_off(self.actor, slot, now + duration if duration else None)
+        return modes.set_auto(self.actor, slot, ends_setup=False)
 
     def _keep_on(self, slot: Node, *, turn_on: bool) -> Outcome:
         # An action on an area also reaches this switch, and must not end a keep-off as `claim` does.
@@ -156,8 +156,8 @@ class CommandRunner:
         if turn_on == is_kept_on(slot, self.actor.clock.now()):
             return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a request.
         if turn_on:
-            return claims.claim(self.actor, slot, None, replaces_off=False)
-        return claims.release(self.actor, slot, only_on=True)
+            return modes.set_on(self.actor, slot, None)
+        return modes.set_auto(self.actor, slot, ends_setup=False)
 
     def _reclaim(self, slot: Node, *, turn_on: bool) -> Outcome:
         existing = reclaims.find_reclaim(self.actor.client, slot)
@@ -181,7 +181,7 @@ def _parse_duration(payload: bytes) -> timedelta | None:
         duration = parse_duration(payload.decode())
     except ValueError:
         return None
-    return duration if timedelta(seconds=1) <= duration <= claims.MAX_CLAIM_DURATION else None
+    return duration if timedelta(seconds=1) <= duration <= modes.MAX_DURATION else None
 
 
 def _may_have_written(error: ActionError | ApiError) -> bool:

@@ -12,7 +12,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, NodeReclaim, SlotCondition
-from homelab_autoscaler.actions.claims import MAX_CLAIM_DURATION
+from homelab_autoscaler.actions.modes import MAX_DURATION
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
@@ -34,7 +34,7 @@ WATCHED_KINDS: Final = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine)
 """The bridge watches these kinds and the Kubernetes nodes. It does not need, and cannot read, pods and Jobs."""
 MAX_STATE_LENGTH: Final = 255
 """Home Assistant ignores a longer state."""
-MAX_KEEP_OFF_HOURS: Final = MAX_CLAIM_DURATION // timedelta(hours=1)
+MAX_KEEP_OFF_HOURS: Final = MAX_DURATION // timedelta(hours=1)
 
 
 class Switch(StrEnum):
@@ -143,9 +143,9 @@ def _is_running(report: MachineReport) -> bool | None:
     """Count a boot and a shutdown as running, so that automations see no unknown state in a normal power cycle."""
     if report.on is not None or any(problem.condition == SlotCondition.POWER_UNKNOWN for problem in report.problems):
         return report.on
-    if report.status in {DisplayStatus.BOOTING, DisplayStatus.READY, DisplayStatus.POWERING_OFF}:
+    if report.status in {DisplayStatus.STARTING, DisplayStatus.ON, DisplayStatus.STOPPING}:
         return True
-    return False if report.status == DisplayStatus.PENDING else None
+    return False if report.status == DisplayStatus.OFF else None
 
 
 def _hours_left(keep_off: Off | None, now: datetime) -> int | None:

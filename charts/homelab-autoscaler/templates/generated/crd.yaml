@@ -6640,21 +6640,14 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 displayStatus:
-                  description: 'What is happening to the machine, as shown in the STATUS column. Informational only.'
+                  description: 'What is happening to the machine, as shown in the STATUS column. The Ready condition has the reason.'
                   enum:
                     - 'Off'
-                    - Pending
-                    - Booting
-                    - Ready
-                    - Cordoned
-                    - NotReady
-                    - ScalingDown
-                    - Draining
-                    - PoweringOff
-                    - KeptOn
+                    - Starting
+                    - 'On'
+                    - Stopping
                     - Reclaimed
-                    - Unmanaged
-                    - Unknown
+                    - Problem
                   type: string
                 displayStatusHistory:
                   description: 'Up to 64 recent changes of `displayStatus`, oldest first. The timeline in the web UI shows them.'
@@ -6669,18 +6662,11 @@ spec:
                         description: 'New display status.'
                         enum:
                           - 'Off'
-                          - Pending
-                          - Booting
-                          - Ready
-                          - Cordoned
-                          - NotReady
-                          - ScalingDown
-                          - Draining
-                          - PoweringOff
-                          - KeptOn
+                          - Starting
+                          - 'On'
+                          - Stopping
                           - Reclaimed
-                          - Unmanaged
-                          - Unknown
+                          - Problem
                         type: string
                     required:
                       - at
@@ -6872,7 +6858,7 @@ spec:
                     - openInterval
                   type: object
                 health:
-                  description: '`healthy` if the node is Ready, `unknown` if `displayStatus` is Unknown, otherwise `offline`.'
+                  description: '`healthy` if the node is Ready, `unknown` with the condition PowerUnknown, otherwise `offline`.'
                   enum:
                     - healthy
                     - offline
@@ -6974,7 +6960,7 @@ spec:
                       type: string
                   type: object
                 lastShutdownTime:
-                  description: 'When the machine was last confirmed to be off after it had been on.'
+                  description: 'When the phase last became `off` after the machine had been powered on.'
                   format: date-time
                   maxLength: 64
                   type: string
@@ -7010,7 +6996,7 @@ spec:
                   format: int64
                   type: integer
                 phase:
-                  description: 'Lifecycle phase of the slot. `displayStatus` is more precise.'
+                  description: 'Lifecycle phase of the slot. Users see `displayStatus` instead.'
                   enum:
                     - 'off'
                     - pending

@@ -136,7 +136,7 @@ spec:
             severity: warning
         - alert: HomelabAutoscalerExhausted
           annotations:
-            description: 'The machine is temporarily not used. Fix the cause, then run "homelab-autoscaler claim {{ "{{" }} $labels.slot }}" to retry.'
+            description: 'The machine is temporarily not used. Fix the cause, then run "homelab-autoscaler on {{ "{{" }} $labels.slot }}" to retry.'
             runbook_url: 'docs/reference/reasons.md#exhausted'
             summary: 'Machine {{ "{{" }} $labels.slot }} failed to boot several times in a row'
           expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="Exhausted"}) == 1'

@@ -351,6 +351,27 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-liveness
+rules:
+  - apiGroups:
+      - coordination.k8s.io
+    resourceNames:
+      - homelab-autoscaler
+    resources:
+      - leases
+    verbs:
+      - list
+{{- end }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-operator
 rules:
   - apiGroups:
@@ -571,6 +592,26 @@ subjects:
   - kind: ServiceAccount
     name: {{ include "homelab-autoscaler.serviceAccountName" . | quote }}
     namespace: '{{ .Release.Namespace }}'
+{{- end }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-liveness
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: homelab-autoscaler-liveness
+subjects:
+  - apiGroup: rbac.authorization.k8s.io
+    kind: Group
+    name: 'system:authenticated'
 {{- end }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -1439,10 +1480,10 @@ spec:
       message: 'you are not allowed to change this slot, except its annotation infra.homecluster.dev/requests. Grant the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
       reason: Forbidden
     - expression: 'variables.new == variables.old || !variables.new.matches(''\\\\u00[4-7]'') && (variables.isAuthor || variables.new.matches(''^(\\{("adopted":true,?)?("claim":"([^"\\\\]|\\\\.)*",?)?("claimExpiresAt":"([^"\\\\]|\\\\.)*",?)?("off":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("on":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)?("retryAfterClaim":"([^"\\\\]|\\\\.)*",?)?("scripts":\\{("\\w{4,}":\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\},?)*\\},?)?("untested":true)?\\})?$''))'
-      message: 'you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler claim`'
+      message: 'you are not allowed to write the annotation infra.homecluster.dev/requests in this format. Use `homelab-autoscaler on`'
       reason: Forbidden
     - expression: 'oldObject == null || (!variables.new.matches(''"adopted"\\s*:\\s*true'') || variables.old.matches(''"adopted"\\s*:\\s*true''))'
-      message: 'only the operator can set "adopted" in the annotation infra.homecluster.dev/requests. Use `homelab-autoscaler claim`'
+      message: 'only the operator can set "adopted" in the annotation infra.homecluster.dev/requests. Use `homelab-autoscaler on`'
       reason: Forbidden
     - expression: 'variables.isAuthor || (!variables.new.matches(''"untested"\\s*:\\s*true'') || variables.old.matches(''"untested"\\s*:\\s*true''))'
       message: 'you are not allowed to set "untested" in the annotation infra.homecluster.dev/requests. Grant the RBAC verb "update" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
@@ -1451,7 +1492,7 @@ spec:
       message: 'you are not allowed to force a shutdown. Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
       reason: Forbidden
     - expression: 'variables.isAuthor || variables.new.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'') == variables.old.findAll(''"off"\\s*:\\s*\\{("([^"\\\\]|\\\\.)*"|[^{}"])*\\}'') || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''keep-off'').allowed()'
-      message: 'you are not allowed to set or undo a keep-off. Grant the RBAC verb "keep-off" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
+      message: 'you are not allowed to set or replace the mode off. Grant the RBAC verb "keep-off" on "nodes", for example with the ClusterRole homelab-autoscaler-admin'
       reason: Forbidden
   variables:
     - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
