@@ -24,6 +24,7 @@ FIELD_DIGESTS: Final = (
     "116debb3146c43f2",  # 15
     "8b2bfe386270808e",  # 16
     "67da9a1ff1962d93",  # 17
+    "2e4a6beaa2c3288a",  # 18
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)

@@ -110,8 +110,8 @@ class ExplicitDefault:
     """Emits the default even if it is a zero value, so that a printer column can show it."""
 
 
-# The CRD accepts every status that homecluster-dev/homelab-autoscaler may have stored, because the API server would
-# otherwise reject each later status update. Readers drop the values that they do not know.
+# The CRD accepts every status that an earlier version or homecluster-dev/homelab-autoscaler may have stored. Otherwise
+# the API server would reject each later status update. Readers drop the values that they do not know.
 ANY_STRING: Final = SchemaFrom(str)
 
 

@@ -13,4 +13,4 @@ version: 0.4.0
 appVersion: 0.4.0
 kubeVersion: '>=1.30.0-0'
 annotations:
-  homelab-autoscaler.dev/schema: '17'
+  homelab-autoscaler.dev/schema: '18'

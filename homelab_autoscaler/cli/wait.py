@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeVar
 import typer
 
 from homelab_api.conditions import find_condition
-from homelab_api.v2alpha1 import ClaimPhase, SlotCondition, SlotPhase
+from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, SlotCondition, SlotPhase
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.claim.wording import is_failure
@@ -82,6 +82,8 @@ def machine_goal(slot: Node, state: str, is_reached: Callable[[MachineObjects], 
         if is_reached(machine):
             return None
         status, reason = machine.slot.status.display_status, reported_reason(machine.slot)
+        if status is DisplayStatus.OFF and not machine.slot.status.requests:
+            return "waiting for the operator"  # The status does not show the command yet.
         return f"{status}: {reason}" if status else reason
 
     return Goal(slot, state, progress)

@@ -297,7 +297,7 @@ class DisplayStatusChange(KubeModel):
 
     at: Time
     """When the change was recorded."""
-    to: DisplayStatus
+    to: Annotated[DisplayStatus, ANY_STRING]
     """New display status."""
 
 
@@ -315,7 +315,7 @@ class MeterRecord(KubeModel):
 class SlotStatus(KubeModel):
     """Observed state of a slot. Only `probe` chooses an operation. A test lists the readers of `lastClaim`."""
 
-    display_status: DisplayStatus | None = None
+    display_status: Annotated[DisplayStatus | None, ANY_STRING] = None
     """What is happening to the machine, as shown in the STATUS column. The Ready condition has the reason."""
     display_status_since: Time | None = None
     """When `displayStatus` last changed."""

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
 spec:
   group: infra.homecluster.dev
   names:

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
 spec:
   group: infra.homecluster.dev
   names:
@@ -5795,13 +5795,7 @@ spec:
                 description: What is happening to the machine, as shown in the STATUS column. The Ready condition
                   has the reason.
                 type: string
-                enum:
-                - 'Off'
-                - Starting
-                - 'On'
-                - Stopping
-                - Reclaimed
-                - Problem
+                maxLength: 1024
               displayStatusSince:
                 description: When `displayStatus` last changed.
                 type: string
@@ -5822,13 +5816,7 @@ spec:
                     to:
                       description: New display status.
                       type: string
-                      enum:
-                      - 'Off'
-                      - Starting
-                      - 'On'
-                      - Stopping
-                      - Reclaimed
-                      - Problem
+                      maxLength: 1024
                   required:
                   - at
                   - to

@@ -26,6 +26,7 @@ from homelab_autoscaler.phase import (
     matching_rule,
     next_event,
 )
+from homelab_autoscaler.slot.freeze import FreezeCause
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -78,9 +79,7 @@ def describe_status(snapshot: SlotSnapshot, conditions: Sequence[Condition], set
     is_new_attempt = snapshot.live_claim is not None and status in {DisplayStatus.STARTING, DisplayStatus.ON}
     found = (find_condition(conditions, kind) for kind in (*_PROBLEMS, *(() if is_new_attempt else _EARLIER_FAILURES)))
     problems = [entry.message for entry in found if entry and SlotCondition.severity(entry) is Severity.PROBLEM]
-    waits = [entry.message for entry in conditions if entry.type in _WAITS and entry.status == "True"]
-    waits += [delay.message for delay in snapshot.slot.status.power_off_delays if snapshot.live_claim is None]
-    parts = [*problems[:1], *waits] or [progress]
+    parts = [*problems[:1], *_describe_waits(snapshot, conditions)] or [progress]
     reasons = dict.fromkeys(part.rstrip(".") for part in (*parts, _describe_requests(snapshot)) if part)
     return Display(DisplayStatus.PROBLEM if problems else status, "; ".join(reasons) or "not requested")
 
@@ -109,14 +108,30 @@ def describe_request(request: RequestStatus, format_end: Callable[[datetime], st
 
 
 def _describe_requests(snapshot: SlotSnapshot) -> str:
-    """Return who requests the machine, or else what overrules its requests, or ""."""
-    requests, off = snapshot.slot.status.requests, snapshot.keep_off
+    """Return who requests the machine and what overrules that, or ""."""
+    requests, claim = snapshot.slot.status.requests, snapshot.live_claim
     if counted := [describe_request(entry) for entry in requests if not entry.overruled_by]:
         return f"requested by {join_first(counted, _MAX_LISTED_REQUESTS, '; ')}"
-    cause = off.describe() if off else next((entry.overruled_by.rstrip(".") for entry in requests), "")
     if requests:
-        return f"{cause}, which blocks {join_first([entry.requester for entry in requests], _MAX_LISTED_REQUESTS)}"
-    return cause or (f"requested by {describe_requester(snapshot.live_claim)}" if snapshot.live_claim else "")
+        blocked = join_first([entry.requester for entry in requests], _MAX_LISTED_REQUESTS)
+        return f"requested by {blocked}, but {requests[0].overruled_by}"
+    if snapshot.keep_off:
+        return snapshot.keep_off.describe()
+    return f"requested by {describe_requester(claim)}" if claim and not snapshot.freeze else ""
+
+
+def _describe_waits(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> list[str]:
+    """Return what delays the operation that is due."""
+    status, freeze = snapshot.slot.status, snapshot.freeze
+    waits = [entry.message for entry in conditions if entry.type in _WAITS and entry.status == "True"]
+    if snapshot.live_claim is None:
+        waits += [delay.message for delay in status.power_off_delays]
+    elif freeze and all(entry.overruled_by for entry in status.requests):
+        waits.append(freeze.message)  # A frozen pool does not release its claims.
+    if freeze and freeze.cause is FreezeCause.FROZEN and freeze.until:  # The pool shows the details only once.
+        short = f"pool {snapshot.slot.group} is frozen until {format_time(freeze.until)}"
+        return [short if wait == freeze.message else wait for wait in waits]
+    return waits
 
 
 def _why_unusable(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> str:

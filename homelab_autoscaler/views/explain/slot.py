@@ -233,19 +233,21 @@ def _mode_actions(
     snapshot: SlotSnapshot, commands: CommandBuilder, closed_schedule: ClosedSchedule | None
 ) -> Iterator[Action]:
     slot, stored, mode = snapshot.slot, snapshot.stored_requests, current_mode(snapshot.slot, snapshot.now)[0]
+    is_up = snapshot.live_claim or snapshot.is_running
     if closed_schedule is not None and closed_schedule.kill_switch:
         yield Action("To allow a power-on again, set spec.killSwitch of the ScheduledMachine to false", None)
     elif why_claim_rejected(slot, snapshot.group):
         yield commands.suggest("Show what the pool is waiting for", "ups", "status")
     elif not (mode is Mode.ON and snapshot.live_claim):  # Without a claim, `on` also ends the backoff.
-        yield commands.suggest(f"{'Keep' if snapshot.is_running else 'Power'} the machine on", "on", slot.name)
+        yield commands.suggest(f"{'Keep' if is_up else 'Power'} the machine on", "on", slot.name)
     if mode is not Mode.AUTO or stored.adopted or stored.untested:
         yield commands.suggest("Let pods and schedules decide", "auto", slot.name)
-    if (snapshot.live_claim or snapshot.is_running) and not (mode is Mode.OFF or why_stays_on(slot)):
+    if is_up and not (mode is Mode.OFF or why_stays_on(slot)):
         forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
         risk = ", which can lose data" if forces else ", which interrupts its pods"
         risk = ", as soon as no pod mounts its share" if slot.spec.probe else risk
-        yield commands.suggest(f"Power it off{power_off_caveat(slot)}{risk}", "off", slot.name)
+        end = () if snapshot.live_claim else ("--for", "10m")  # Without a request, it then stays off anyway.
+        yield commands.suggest(f"Power it off{power_off_caveat(slot)}{risk}", "off", slot.name, *end)
 
 
 def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder) -> Iterator[Action]:

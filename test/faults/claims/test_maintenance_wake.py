@@ -218,7 +218,7 @@ def test_cordon_extends_the_wake_only_for_a_limited_time(cluster, monkeypatch, n
 
 
 REQUESTS = {
-    "command": (Call.MANUAL, lambda _, cli: cli.claim(["m"])),
+    "command": (Call.MANUAL, lambda _, cli: cli.on(["m"])),
     "autoscaler": (Call.INCREASE_SIZE, lambda cluster, _: cluster.increase_size()),
     "schedule": (Call.SCHEDULE, lambda c, _: c.apply_schedule(schedule={"windows": [{"from": "9:00", "to": "23:00"}]})),
 }

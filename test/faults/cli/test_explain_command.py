@@ -45,9 +45,9 @@ def test_several_machines_are_listed_under_items(cluster, explain):
     cluster.add_machine("other")
     cluster.claim_and_wait_until_ready()
     items = yaml.safe_load(explain("m", "other", "-o", "yaml"))["items"]
-    assert [(item["name"], item["status"]) for item in items] == [("m", "Ready"), ("other", "Off")]
+    assert [(item["name"], item["status"]) for item in items] == [("m", "On"), ("other", "Off")]
     assert json.loads(explain("m", "-o", "json")) == items[0]
-    assert "other is off because it has no claim." in explain("m", "other")
+    assert "other is Off: not requested." in explain("m", "other")
 
 
 def release_soon_after_a_shutdown(cluster):
@@ -104,13 +104,13 @@ def leave_pool(cluster, _claim):
 @pytest.mark.parametrize(
     ("change", "status", "cause", "command"),
     [
-        (cordon, "Cordoned", "cordoned", "kubectl uncordon node-m"),
-        (scale_down, "ScalingDown", "Cluster Autoscaler", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
-        (cut_power, "NotReady", "no longer ready", "homelab-autoscaler on m"),
-        (block_drain, "Draining", "lab/stays", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
-        (protect, "KeptOn", "spec.allowControlPlane", "homelab-autoscaler on m"),
+        (cordon, "On", "cordoned", "kubectl uncordon node-m"),
+        (scale_down, "Stopping", "Cluster Autoscaler", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
+        (cut_power, "Problem", "no heartbeat", "homelab-autoscaler on m"),
+        (block_drain, "Problem", "lab/stays", "kubectl get pods -A --field-selector=spec.nodeName=node-m"),
+        (protect, "Problem", "spec.allowControlPlane", "homelab-autoscaler on m"),
         (reclaim, "Reclaimed", "rendering", "homelab-autoscaler return m"),
-        (leave_pool, "Unmanaged", '"x"', "kubectl edit nodes.infra.homecluster.dev m -n lab"),
+        (leave_pool, "Problem", '"x"', "kubectl edit nodes.infra.homecluster.dev m -n lab"),
     ],
 )
 def test_explanation_names_the_cause_and_a_command(cluster, explain, change, status, cause, command):
@@ -131,8 +131,8 @@ def test_claim_that_waits_for_a_cordoned_node_shows_the_fix_and_no_deadline(clus
     cluster.client.create_json(Node, cluster.slot_body("up"), "lab")
     cluster.run(1500)
     explanation = json.loads(explain("up", "-o", "json"))
-    assert (explanation["status"], explanation["deadlines"]) == ("Cordoned", [])
-    assert [line["title"] for line in explanation["conditions"]] == ["NodeUnusable"]
+    assert (explanation["status"], explanation["deadlines"]) == ("On", [])
+    assert "cannot accept pods" in explanation["summary"]
     assert explanation["actions"][0]["command"] == "kubectl uncordon node-up --context=lab"
 
 
@@ -152,15 +152,15 @@ def test_power_off_is_not_promised_for_owners_machine_without_kubelet(cluster, e
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": ["steam"]}}))
     cluster.create_claim()
     cluster.run(5)
-    assert "power it off only if its kubelet is running" in explain("m")
+    assert "Power it off only if its kubelet is running" in explain("m")
 
 
-def test_requests_that_a_keep_off_overrules_are_neither_the_reason_nor_offered_for_release(cluster, explain):
+def test_freeze_is_the_reason_why_a_machine_that_is_set_to_off_stays_on(cluster, explain):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
     cluster.run(2)
     cluster.annotate(cluster.slot(), StoredRequests(off=Off(), adopted=True).to_annotation())
     cluster.run(2)
     output = explain("m")
-    assert "its claim has not been released yet" in output
+    assert output.startswith("m is On: pool pool is frozen until")
     assert "auto m" in output

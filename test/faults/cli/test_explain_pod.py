@@ -43,7 +43,7 @@ def test_pod_is_followed_from_the_wake_until_it_runs(cluster, cli):
     output = cli("explain", "pod/app")
     assert "Pod media/app: it waits for machine m." in output
     assert "small has too little free cpu. Lower the requests" in output
-    assert "m is booting because pod media/app requested it" in cli("explain", "m")
+    assert "m is Starting: requested by pod media/app" in cli("explain", "m")
     assert "requested by pod media/app" in cli("status")
     cluster.run(40)
     explanation = json.loads(cli("explain", "pod/app", "-o", "json"))

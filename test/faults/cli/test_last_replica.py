@@ -34,7 +34,7 @@ def test_explain_names_the_command_that_powers_off_after_the_replica_has_moved(c
     wait_until_drain_is_given_up(cluster)
     text = cli("explain", "m")
     assert "Once that is solved, `homelab-autoscaler off m --for 10m`" in text
-    assert ("power it off, which can lose data" in text) == bool(drain)
+    assert ("Power it off, which can lose data" in text) == bool(drain)
     messages = [entry.message for obj in (cluster.slot(), *cluster.claims()) for entry in obj.status.conditions]
     assert min(re.findall(r"\d{4}-\S+Z", " ".join([text, *messages]))) > format_time(cluster.time.now())
     assert cluster.commands() == ["on"]

@@ -45,7 +45,7 @@ def test_pod_that_keeps_a_machine_on_is_named_and_then_the_release(cluster, cli)
     assert "Pod lab/bare has no controller. Fix: delete it" in finding.message
     cluster.client.delete(Pod, "bare", "lab", grace_period=0)
     cluster.run(10)
-    assert "idle, released Wed 04 Mar 10:05 CET" in cli("status", "-o", "wide")
+    assert "requested by the idle timeout, until Wed 04 Mar 10:05 CET" in cli("status", "-o", "wide")
     assert "If it is still idle, it is drained and powered off." in cli("explain", "m")
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["idle"]["releaseAt"].startswith("2026-03-04T09:05")
 
@@ -88,10 +88,10 @@ def test_power_cut_is_shown_from_the_battery_until_the_resume(cluster, cli):
     assert "UPS: on battery, 90% charge" in cli("status")
     assert "The pool's machines will be powered off" in cli("explain", "m")
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", step=10)
-    assert "a user, until it is released (overruled: pool pool is in a power cut" in cli("status")
+    assert "requested by a user, but pool pool is in a power cut" in cli("status")
     report(cluster, UNREACHABLE)
     explanation = json.loads(cli("explain", "m", "-o", "json"))
-    assert explanation["summary"] == "m is off because it has no claim."
+    assert explanation["summary"].startswith("m is Off: requested by a user, but")
     commands = [action["command"].removeprefix("homelab-autoscaler ") for action in explanation["actions"]]
     assert commands == ["ups resume pool", "ups status", "auto m"]
     assert "UPS: unreachable" in cli("status")
@@ -127,7 +127,7 @@ def test_maintenance_wake_is_shown_before_during_and_after_its_end(cluster, cli)
     cluster.add_machine("second", boot_seconds=5)
     cluster.apply_group(maintenance={"afterOff": "5m", "duration": "5m"})
     cluster.run(5)
-    assert "next maintenance wake Wed 04 Mar 10:05 CET" in cli("status", "-o", "wide")
+    assert "10:05 CET (in 4m55s): Its next maintenance wake is due" in cli("explain", "m")
     cluster.until("ready", lambda: cluster.slot().status.display_status == "On", step=10)
     assert "requested by a maintenance wake, until Wed 04 Mar 10:10 CET" in cli("status")
     assert "A maintenance wake is due, but waits because machine m is not off yet" in cli("explain", "second")

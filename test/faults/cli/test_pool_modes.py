@@ -5,7 +5,6 @@ from contextlib import nullcontext
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.pending_pods import create_pending_pod
-from virtual.standalone import PROBED
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.v2alpha1 import Call, NodeReclaim
@@ -122,7 +121,7 @@ def test_ambiguous_arguments_are_rejected(arguments):
 def test_pool_modes_include_standalone_machines_and_leave_an_untested_machine_on(cluster):
     add_machines(cluster, "new", on=True)
     cluster.annotate(cluster.slot("new"), StoredRequests(untested=True).to_annotation())
-    add_machines(cluster, "nas", slot=PROBED, join_refused=True)
+    cluster.add_standalone_machine("nas")
     on(pool="pool")
     assert [current_mode(cluster.slot(name), cluster.time.now())[0] for name in ("nas", "new")] == ["on", "on"]
     auto(pool="pool")

@@ -74,7 +74,7 @@ def test_command_runs_once_the_machine_is_ready(cluster, capfd):
 def test_script_does_not_end_a_keep_off(cluster, cli):
     add_machine(cluster)
     cli("off", "m")
-    with pytest.raises(CommandError, match=r"not run.*kept off"):
+    with pytest.raises(CommandError, match=r"not run.*set to off"):
         start(cluster)
     assert not cluster.claims()
 
@@ -86,7 +86,7 @@ class TestWait:
         start(cluster)
         assert (current(cluster).phase, cluster.commands()) == ("ready", ["on"])
 
-    @pytest.mark.parametrize(("timeout", "reason"), [(900, "its claim failed"), (20, r"after 20s \(Booting")])
+    @pytest.mark.parametrize(("timeout", "reason"), [(900, "its boot failed"), (20, r"after 20s \(Booting")])
     def test_machine_that_does_not_boot_is_reported_and_not_requested_again(self, cluster, timeout, reason):
         add_machine(cluster)
         cluster.make_unbootable("m")
@@ -136,13 +136,13 @@ class TestLostClaim:
             cluster.delete_claim(current(cluster), "DeletedByHand")
         request.extend()
         work(cluster, PAST_EXPIRY, request)
-        assert capsys.readouterr().err.count("Warning: cannot extend") == 1
+        assert capsys.readouterr().err.count("Warning: cannot keep m on") == 1
         assert cluster.commands() == ["on", "off"]
 
     def test_script_warns_while_a_kill_switch_overrules_it(self, cluster, capsys):
         add_machine(cluster)
         request = start(cluster)
-        for is_on, message in ((True, "kill switch of its schedule is on"), (False, "m is claimed again")):
+        for is_on, message in ((True, "kill switch of its schedule is on"), (False, "m is kept on again")):
             cluster.apply_schedule(schedule={"windows": [{"from": "20:00", "to": "21:00"}]}, killSwitch=is_on)
             work(cluster, 30, request)
             assert capsys.readouterr().err.count(message) == 1
@@ -156,5 +156,5 @@ class TestLostClaim:
         fail_requests(cluster, after=0, seconds=outage)
         work(cluster, outage + 90, request)
         errors = capsys.readouterr().err
-        assert (errors.count("connection refused"), errors.count("m is claimed again")) == (1, 1)
+        assert (errors.count("connection refused"), errors.count("m is kept on again")) == (1, 1)
         assert (current(cluster).phase, cluster.commands()) == ("ready", ["on"])

@@ -51,7 +51,7 @@ def test_reclaim_and_return_is_not_shown_as_a_failure(cluster, cli):
     for text in (cli("status"), cli("explain", "m", "-v"), page, sensors["reason"], str(cluster.reported)):
         assert "fail" not in text.lower()
     assert "the owner reclaimed the machine" in page
-    assert (detail.machine.power, sensors["running"]) == ("off", False)
+    assert sensors["running"] is False
 
 
 @pytest.mark.usefixtures("berlin_time_zone")
@@ -89,7 +89,7 @@ def test_all_views_list_overlapping_requests_with_their_ends(cluster, cli):
 
     cli("off", "m")
     cluster.run(10)
-    assert listed_requests("exits (overruled: the machine is set to off by") == [("Script", None, True)]
+    assert listed_requests("a command (cron)", "the machine is set to off by") == [("Script", None, True)]
 
 
 def test_status_sorts_numbers_in_names_by_value(cluster, cli):

@@ -14,8 +14,7 @@ from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 CONTROL_PLANE_LABEL = {"node-role.kubernetes.io/control-plane": ""}
-SCALE_UP = ["Off", "Pending", "Booting", "Ready"]
-SHUTDOWN = ["Draining", "PoweringOff", "Off"]
+SCALE_UP = ["Off", "Starting", "On"]
 
 
 def statuses(cluster):
@@ -50,7 +49,7 @@ def wait_until_off(cluster):
 
 
 @pytest.mark.parametrize("cordon", [True, False], ids=["cordoned", "only-tainted"])
-def test_autoscaler_scale_down_shows_scaling_down_and_never_booting(cluster, cordon):
+def test_autoscaler_scale_down_shows_stopping_and_never_starting(cluster, cordon):
     claim = boot(cluster)
     taint = {"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule", "value": "1"}
     patch_node(cluster, {"spec": {"unschedulable": cordon, "taints": [taint]}})
@@ -58,28 +57,27 @@ def test_autoscaler_scale_down_shows_scaling_down_and_never_booting(cluster, cor
     cluster.create_pod("app")
     cluster.delete_claim(claim)
     wait_until_off(cluster)
-    assert statuses(cluster) == [*SCALE_UP, "ScalingDown", *SHUTDOWN]
+    assert statuses(cluster) == [*SCALE_UP, "Stopping", "Off"]
 
 
 @pytest.mark.parametrize(
-    "block",
+    ("block", "status", "reason"),
     [
-        pytest.param(lambda cluster: freeze(cluster, 7200), id="freeze"),
-        pytest.param(lambda cluster: add_foreign_lock(cluster, "scale-up", 600), id="lock"),
-        pytest.param(
-            lambda cluster: patch_node(cluster, {"metadata": {"labels": CONTROL_PLANE_LABEL}}),
-            id="control-plane",
-        ),
+        (lambda cluster: freeze(cluster, 7200), "On", "is frozen until"),
+        (lambda cluster: add_foreign_lock(cluster, "scale-up", 600), "On", "lock"),
+        (lambda cluster: patch_node(cluster, {"metadata": {"labels": CONTROL_PLANE_LABEL}}), "Problem", "control"),
     ],
+    ids=["freeze", "lock", "control-plane"],
 )
-def test_blocked_shutdown_shows_kept_on_and_causes_no_more_writes(cluster, block):
+def test_blocked_shutdown_shows_its_reason_and_causes_no_more_writes(cluster, block, status, reason):
     claim = boot(cluster)
     block(cluster)
     cluster.delete_claim(claim)
     cluster.run(10)
     writes = len(operator_writes_to(cluster, Node, "m"))
     cluster.run(240)
-    assert statuses(cluster) == [*SCALE_UP, "KeptOn"]
+    assert statuses(cluster)[-1] == status
+    assert reason in cluster.condition(cluster.slot(), "Ready").message
     assert len(operator_writes_to(cluster, Node, "m")) == writes
 
 
@@ -88,5 +86,15 @@ def test_machine_that_no_shutdown_job_reaches_does_not_show_off(cluster):
     cluster.set_power_script("off", "m", code=1, commands_sent=0)
     cluster.delete_claim(claim)
     cluster.until("paused", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
-    assert statuses(cluster)[-1] == "KeptOn"
+    assert statuses(cluster)[-1] == "Problem"
     assert "Off" not in statuses(cluster)[1:]
+
+
+def test_statuses_of_an_earlier_version_are_replaced(cluster):
+    cluster.add_machine()
+    cluster.run(1)
+    old = {"displayStatus": "KeptOn", "displayStatusHistory": [{"at": "2026-03-04T08:00:00Z", "to": "KeptOn"}]}
+    cluster.client.patch_status(cluster.slot(), old)
+    cluster.claim_and_wait_until_ready()
+    cluster.run(5)
+    assert [change.to for change in cluster.slot().status.display_status_history] == SCALE_UP

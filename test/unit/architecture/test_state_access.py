@@ -60,6 +60,7 @@ READABLE_STATUS_FIELDS = {
     "meters": "a power Job is told which meters have worked before; it never selects an operation",
     "model_copy": "not a field: the UPS controller builds the status that it writes",
     "probe": "the observation of a standalone machine; a guard waits until this process has confirmed it",
+    "power_off_delays": "the status writer compares it, and the reason for the display status lists it",
     "requests": "the status writer compares it, and `explain` reads it outside the operator",
     "ups": "the state of a power cut and its timers must survive a restart",
     "observed_generation": "shows whether the spec has changed",
@@ -86,13 +87,13 @@ READABLE_STATUS_FIELDS = {
 SINGLE_READER_STATUS_FIELDS = {
     "activations_total": "only a slot that was never used can be adopted",
     "phase": "the ScheduledMachine controller emits an event when its phase changes",
-    "power_off_delays": "the status writer writes it only when it changes",
     "power_state": "the status writer uses it for compare-and-set",
     "target": "the Group controller writes it only when it changes",
     "wake_on_demand": "the wake controller writes it only when it changes",
 }
 
 READABLE_CONDITIONS = {
+    "USABLE": "the reason for the display status repeats its message",
     **dict.fromkeys(
         ("AGENT_NOT_READY", "SHUTDOWN_PENDING"), "the Ready condition, which decides nothing, leaves it out"
     ),

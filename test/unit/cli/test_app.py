@@ -21,12 +21,29 @@ def command_modules():
     for path in package.rglob("*.py"):
         for node in ast.parse(path.read_text(encoding="utf-8")).body:
             match node:
-                case ast.Assign(targets=[ast.Name(id="app")]) if path.stem != "app":
+                case ast.Assign(targets=[ast.Name(id="app" | "run_app")]) if path.stem != "app":
                     yield path.stem
 
 
 def test_every_command_module_is_registered():
     assert sorted({entry.module for entry in COMMANDS.values()}) == sorted(command_modules())
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("claim nas --for 2h", '"on"'),
+        ("claim nas -- true", '"run MACHINE -- COMMAND"'),
+        ("unclaim nas", '"auto"'),
+        ("unclaim nas --force", '"off --force"'),
+        ("keep-off nas", '"off"'),
+        ("keep-off nas --undo", '"auto"'),
+    ],
+)
+def test_old_command_fails_and_names_the_new_one(old, new):
+    result = CliRunner().invoke(app, old)
+    assert result.exit_code == 2
+    assert new in result.output
 
 
 def test_version_option_prints_the_same_as_the_version_command():

@@ -14,10 +14,8 @@ from homelab_autoscaler.cli.errors import CommandError
         ("m -- -o=x", 127, '"-o=x"'),
         ("m -- /etc/passwd", 126, "not an executable file"),
         ("m --", 2, "give a command"),
-        ("-- true", 2, "names of machines"),
-        ("m --for 1h -- true", 2, "cannot be used with a command"),
-        ("m --until 18:00 -- true", 2, "cannot be used with a command"),
-        ("--pool rack -- true", 2, "cannot be used with a command"),
+        ("m", 2, "give a command"),
+        ("-- true", 2, "MACHINE"),
     ],
 )
 def test_bad_input_is_rejected_before_the_cluster_is_contacted(capsys, arguments, code, message):

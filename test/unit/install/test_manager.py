@@ -101,7 +101,7 @@ def test_generator_detects_stale_role(monkeypatch, tmp_path):
 def shipped_rules():
     everything = [*load_manifests("rbac", "pool"), *load_manifests("components/all-namespaces")]
     roles = [body for body in everything if body["kind"] in {"Role", "ClusterRole"}]
-    assert len(roles) == 10
+    assert len(roles) == 11
     return [(role["metadata"]["name"], rule) for role in roles for rule in role["rules"]]
 
 
@@ -152,10 +152,17 @@ def test_lease_of_other_controller_is_listed_with_name_field_selector(other):
     assert client.requests == [(Lease, None, f"metadata.name={other.lease}")]
 
 
+def test_users_without_a_role_can_only_list_the_leader_lease():
+    objects = load_manifests("rbac", "pool")
+    (name,) = (body["roleRef"]["name"] for body in objects for it in body.get("subjects", ()) if it["kind"] == "Group")
+    lease = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "resourceNames": ["homelab-autoscaler"]}
+    assert [rule for role, rule in shipped_rules() if role == name] == [lease | {"verbs": ["list"]}]
+
+
 def test_bindings_use_service_account_in_manager_namespace():
     built = [*manager_roles(InstallNamespaces("elsewhere", "lab")), *pool_roles(InstallNamespaces("elsewhere", "lab"))]
     bindings = [body for body in built if body["kind"].endswith("Binding")]
-    assert {subject["namespace"] for body in bindings for subject in body["subjects"]} == {"elsewhere"}
+    assert {subject.get("namespace") for body in bindings for subject in body["subjects"]} == {"elsewhere", None}
     assert {body["metadata"].get("namespace") for body in bindings} == {
         None,
         "elsewhere",

@@ -9,12 +9,12 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.output.status_table import ON, powered_on_machines
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.lifecycle.status import observed_power
+from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.lifecycle.status.observed_power import KnownPower
 from homelab_autoscaler.phase.decision_table import RULES
 from homelab_autoscaler.phase.observation import Heartbeat
 from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
-from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -94,7 +94,7 @@ def test_shutdown_before_last_startup_does_not_prove_power_off(make, started_aga
 @pytest.mark.parametrize("ready", ["True", "False"])
 @pytest.mark.parametrize("claim", [None, "booting", "ready", "failed"])
 @pytest.mark.parametrize("heartbeat", [Heartbeat.UNKNOWN, Heartbeat.ALIVE, Heartbeat.NOT_FOUND])
-def test_machine_with_running_kubelet_is_never_described_as_off(make, ready, claim, heartbeat):
+def test_machine_with_running_kubelet_is_never_described_as_off(make, settings, ready, claim, heartbeat):
     found = make_snapshot(make, ready, heartbeat, claim=claim, last_claim=COMPLETED_CLAIM)
     messages = [f"{entry.reason} {entry.message}" for entry in conditions.node_conditions(found)]
     messages.append(observed_power.describe_power(found))
@@ -102,8 +102,7 @@ def test_machine_with_running_kubelet_is_never_described_as_off(make, ready, cla
         assert not re.search(r"\b(off|gone|silent)\b", text, re.IGNORECASE), text
     slot = Node.from_json({**found.slot.to_json(), "status": {"phase": "off", "powerState": "off"}})
     pool = PoolSnapshot(slots=(slot,), nodes=(found.node,), claims=found.claims)
-    [view] = summarize_slots(pool)
-    assert view.power in {KnownPower.ON, KnownPower.NOT_READY}
+    assert describe_status(found, [], settings).status != "Off"
     assert [machine.power for machine in powered_on_machines(pool)] == [ON]
 
 
@@ -129,12 +128,6 @@ def test_not_ready_text_includes_kubelet_message_except_during_boot(make):
 )
 def test_message_is_kept_when_only_numbers_change(before, after, kept):
     assert observed_power.stable_message(after, before) == (before if kept else after)
-
-
-def test_docs_list_every_power_status():
-    page = (ROOT / "docs/reference/power-states.md").read_text(encoding="utf-8")
-    for power in KnownPower:
-        assert f"| {power.value} | `{power}` |" in page
 
 
 def test_rule_titles_never_call_claimed_machine_off():

@@ -214,13 +214,13 @@ def record_statuses(*changes):
 
 
 def test_display_history_keeps_the_status_at_the_start_of_the_window():
-    status = record_statuses((0, "Off"), (1, "Booting"), (2, "Ready"), (30, "Ready"), (40, "Cordoned"))
-    assert [change.to for change in status.display_status_history] == ["Ready", "Cordoned"]
+    status = record_statuses((0, "Off"), (1, "Starting"), (2, "On"), (30, "On"), (40, "Problem"))
+    assert [change.to for change in status.display_status_history] == ["On", "Problem"]
     assert status.display_status_since == NOON + timedelta(hours=40)
     assert next_history_expiry(status, SETTINGS) is None
 
 
 def test_display_history_is_limited():
-    status = record_statuses(*((step / 100, ("Ready", "Cordoned")[step % 2]) for step in range(100)))
+    status = record_statuses(*((step / 100, ("On", "Problem")[step % 2]) for step in range(100)))
     assert len(status.display_status_history) == 64
-    assert status.display_status_history[-1].to == "Cordoned"
+    assert status.display_status_history[-1].to == "Problem"

@@ -87,7 +87,7 @@ def test_too_few_free_slots_rejects_the_call_with_a_reason_per_slot(env):
     error = increase_error(env, 2)
     assert error.code is ErrorCode.FAILED_PRECONDITION
     assert "1 of 2 slots are free" in error.message
-    assert f"{kept_off.name}: it is kept off" in error.message
+    assert f"{kept_off.name}: it is set to off" in error.message
     assert env.requested_slots() == []
 
 
@@ -193,7 +193,7 @@ def make_device_taken(env, slot):
         (make_claimed, ""),
         (make_claim_deleting, "is in use by claim"),
         (make_reclaimed, "reclaimed by its owner"),
-        (make_kept_off, "kept off"),
+        (make_kept_off, "set to off"),
         (make_on, "still on"),
         (make_unready_but_alive, "still sending heartbeats"),
         (make_job_running, "one of its Jobs is still running"),

@@ -141,7 +141,7 @@ def test_second_slot_for_same_node_is_denied(make):
 def test_node_name_is_immutable_while_claim_is_active(make):
     renamed = make.slot(spec={"kubernetesNodeName": "node-new"})
     live = slot_admission(make, claims=[make.claim(phase="ready")])(review(renamed, "UPDATE", make.slot()))
-    assert "`homelab-autoscaler keep-off worker-01 --wait` first" in causes(live)["spec.kubernetesNodeName"]
+    assert "`homelab-autoscaler off worker-01 --wait` first" in causes(live)["spec.kubernetesNodeName"]
     ended = slot_admission(make, claims=[make.claim(phase="failed")])(review(renamed, "UPDATE", make.slot()))
     assert ended.allowed
 

@@ -126,7 +126,7 @@ def test_claim_is_denied_while_its_pool_is_shed(make, state, allowed):
 def test_claim_is_denied_while_its_machine_is_kept_off(make, until, allowed):
     slot = make.slot(metadata={"annotations": {StoredRequests.annotation: f'{{"off":{{"until":"{until}"}}}}'}})
     decision = judges(EmptyCacheManager(held=[slot]))[PATH_CLAIMS](create_request(make.claim().to_json()))
-    assert (decision.allowed, "--undo" in str(decision)) == (allowed, not allowed)
+    assert (decision.allowed, "autoscaler auto" in str(decision)) == (allowed, not allowed)
 
 
 @pytest.mark.parametrize("value", ["false", "", "2h", '{"off": {"untill": "2100-01-01T00:00:00Z"}}'])

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -916,7 +916,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1362,7 +1362,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1546,7 +1546,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6641,13 +6641,7 @@ spec:
                   x-kubernetes-list-type: map
                 displayStatus:
                   description: 'What is happening to the machine, as shown in the STATUS column. The Ready condition has the reason.'
-                  enum:
-                    - 'Off'
-                    - Starting
-                    - 'On'
-                    - Stopping
-                    - Reclaimed
-                    - Problem
+                  maxLength: 1024
                   type: string
                 displayStatusHistory:
                   description: 'Up to 64 recent changes of `displayStatus`, oldest first. The timeline in the web UI shows them.'
@@ -6660,13 +6654,7 @@ spec:
                         type: string
                       to:
                         description: 'New display status.'
-                        enum:
-                          - 'Off'
-                          - Starting
-                          - 'On'
-                          - Stopping
-                          - Reclaimed
-                          - Problem
+                        maxLength: 1024
                         type: string
                     required:
                       - at
@@ -7169,7 +7157,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7417,7 +7405,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -9056,7 +9044,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '17'
+    homelab-autoscaler.dev/schema: '18'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

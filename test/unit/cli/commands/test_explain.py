@@ -58,6 +58,6 @@ def test_explain_shows_cooldown_only_after_last_attempt_failed(make, settings, t
     last = {"name": "a", "uid": "a", "phase": "failed", "attempt": settings.max_attempts - tries_left}
     slot = make.slot(status={"lastClaim": last | {"lastFailureAt": format_time(make.at(-60))}})
     cooldown = [
-        "Wed 04 Mar 11:07 CET (in 29m): The backoff after its failed boots ends, and it is offered for claims again."
+        "Wed 04 Mar 11:07 CET (in 29m): The backoff after its failed boots ends, and it can be powered on again."
     ]
     assert deadline_lines(make.snapshot(slot=slot), settings) == ([] if tries_left else cooldown)

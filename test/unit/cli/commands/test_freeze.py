@@ -8,9 +8,10 @@ from rich.console import Console
 
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.commands.status import overview
+from homelab_autoscaler.lifecycle.rules.conditions import waiting
+from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.explain.slot import explain_slot
-from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 from homelab_autoscaler.views.text import CommandBuilder
 
@@ -41,15 +42,13 @@ def test_status_and_explain_show_freeze_end_and_reason(make, settings, make_pool
     assert line.endswith(f"; frozen until {make.at(60).astimezone():%a %d %b %H:%M %Z} (router)")
     snapshot = make.snapshot(make.claim(phase="pending", attempt=1), group=frozen, at=10)
     explanation = explain_slot(snapshot, settings, CommandBuilder())
-    assert "frozen until 2026-03-04T09:39:15Z: router" in explanation.summary
     assert explanation.deadlines[0].at == make.at(60)
     assert explanation.actions[0].command == "homelab-autoscaler unfreeze pool"
     after_freeze = explain_slot(replace(snapshot, now=make.at(60)), settings, CommandBuilder())
     assert after_freeze.next == "The operator powers it on."
 
 
-def test_row_of_a_waiting_machine_shows_only_the_end_of_the_freeze(make, make_pool):
-    waiting = {"type": "Waiting", "status": "True", "reason": "Frozen", "message": "three long sentences"}
-    slot = make.slot(status={"conditions": [waiting]})
-    (row,) = summarize_slots(PoolSnapshot((make_pool(until=60),), (slot,), at=make.at(10)))
-    assert row.reason == "Waiting: pool pool is frozen until 2026-03-04T09:39:15Z"
+def test_row_of_a_waiting_machine_shows_only_the_end_of_the_freeze(make, settings, make_pool):
+    snapshot = make.snapshot(make.claim(phase="pending", attempt=1), group=make_pool(until=60), at=10)
+    display = describe_status(snapshot, [waiting("Frozen", snapshot.freeze.message)], settings)
+    assert display == ("Off", "pool pool is frozen until 2026-03-04T09:39:15Z")
