@@ -147,7 +147,7 @@ def panel_rows() -> dict[str, list[Panel]]:
             Panel(
                 "timeseries",
                 "Machines by power state",
-                {"{{state}}": f'label_replace({by_power_state}, "state", "NotInCluster", "state", "NoNode")'},
+                {"{{state}}": by_power_state},
             ),
             Panel(
                 "timeseries",

@@ -54,7 +54,7 @@ def test_failed_script_shows_its_log_only_if_it_mounts_no_secret(lab, create_slo
     result = lab.cli("on", name, "--wait", check=False)
     error = result.stderr
     assert result.returncode == 1
-    assert f"{name} is not ready: its claim failed (StartupJobFailed)" in error
+    assert f"{name} is not ready: its boot failed (StartupJobFailed)" in error
 
     assert ("the plug is out" in error, "kubectl logs job/" in error) == (not mounts_secret, mounts_secret), error
     lab.until_phase(name, "off")

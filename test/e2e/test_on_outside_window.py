@@ -11,7 +11,7 @@ from homelab_autoscaler.util.local_time import format_local
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
-def test_claim_outside_window_is_allowed_unless_the_kill_switch_is_on(bare_sandbox):
+def test_on_outside_window_is_allowed_unless_the_kill_switch_is_on(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
     opens = datetime.now(UTC).replace(hour=9, minute=0) + timedelta(days=3)

@@ -59,4 +59,4 @@ def test_command_is_not_run_for_a_machine_that_is_kept_off(lab, tmp_path):
     lab.cli("off", "rack-2")
     done = lab.cli_process("run", "rack-2", "--", "touch", str(tmp_path / "ran"), check=False)
     assert (done.returncode, done.stdout, (tmp_path / "ran").exists()) == (1, "", False)
-    assert "kept off" in done.stderr
+    assert "set to off" in done.stderr

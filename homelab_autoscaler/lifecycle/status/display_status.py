@@ -98,7 +98,9 @@ def describe_progress(snapshot: SlotSnapshot, conditions: Sequence[Condition], s
         return _describe_startup(snapshot, conditions)
     if matching_rule(inputs).operation is Operation.SHUTDOWN_NODE:
         return _describe_shutdown(snapshot, conditions, settings)
-    return Display(DisplayStatus.OFF, _why_off(snapshot))
+    # The decision table counts a node that is not Ready as off.
+    not_ready = Display(DisplayStatus.ON, _why_unusable(snapshot, conditions))
+    return not_ready if snapshot.is_running else Display(DisplayStatus.OFF, _why_off(snapshot))
 
 
 def describe_request(request: RequestStatus, format_end: Callable[[datetime], str] = format_time) -> str:

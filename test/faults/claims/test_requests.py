@@ -144,7 +144,7 @@ class TestOneClaim:
         cluster.add_standalone_machine(**FAST)
         run_cli(cluster, "on m --wait")
         script = start_script(cluster)
-        assert "is still requested by:\n  a command" in run_cli(cluster, "auto m --wait")
+        assert "m is requested by a command" in run_cli(cluster, "auto m --wait")
         run_with(cluster, 420, script)
         assert cluster.commands() == ["on"]
         script.finish()
@@ -250,7 +250,7 @@ class TestUserSetting:
     def test_later_command_wins_and_says_what_it_replaced(self, cluster, flags):
         add_machine(cluster)
         assert "Before" not in run_cli(cluster, "on m --for 1h")
-        assert "until it is released. Before, it was claimed by" in run_cli(cluster, f"on m {flags}")
+        assert "until you change its mode. Before, it was set to on by" in run_cli(cluster, f"on m {flags}")
         assert stored(cluster).on.until is None
         assert "Before, it was set to on by a user until further notice" in run_cli(cluster, "off m")
         assert stored(cluster).on is None
@@ -337,7 +337,7 @@ class TestFailedClaim:
     def test_new_on_resets_the_backoff_and_the_attempt_limit(self, cluster):
         fail_three_boots(cluster)
         cluster.set_power_script("on", "m", code=1, commands_sent=0)
-        assert "its claim failed" in run_cli(cluster, "on m --timeout 5m")
+        assert "its boot failed" in run_cli(cluster, "on m --timeout 5m")
         cluster.set_power_script("on", "m")
         wait_until_ready(cluster, within=180)
 

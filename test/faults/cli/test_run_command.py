@@ -86,7 +86,7 @@ class TestWait:
         start(cluster)
         assert (current(cluster).phase, cluster.commands()) == ("ready", ["on"])
 
-    @pytest.mark.parametrize(("timeout", "reason"), [(900, "its boot failed"), (20, r"after 20s \(Booting")])
+    @pytest.mark.parametrize(("timeout", "reason"), [(900, "its boot failed"), (20, r"after 20s \(Starting")])
     def test_machine_that_does_not_boot_is_reported_and_not_requested_again(self, cluster, timeout, reason):
         add_machine(cluster)
         cluster.make_unbootable("m")

@@ -212,7 +212,7 @@ def turn_field_off(cluster):
         (reclaim, "reclaimed"),
         (freeze, "frozen"),
         (cut_power, "power cut"),
-        (keep_off, "kept off"),
+        (keep_off, "set to off"),
         (close_window, "schedule"),
         (turn_field_off, "wakeForRollouts"),
     ],

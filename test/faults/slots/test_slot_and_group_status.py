@@ -70,7 +70,7 @@ def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, ac
     power = cluster.slot().status.power_state
     forged_power = "on" if power == "off" else "off"
     for forged_phase in SlotPhase:
-        forge_status(cluster, phase=forged_phase, displayStatus="Booting", powerState=forged_power)
+        forge_status(cluster, phase=forged_phase, displayStatus="Starting", powerState=forged_power)
         trigger_reconcile(cluster)
         cluster.run(5)
         assert (cluster.slot().status.phase, cluster.slot().status.power_state) == (actual_phase, power)

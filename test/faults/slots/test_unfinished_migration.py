@@ -30,7 +30,7 @@ def add_machine(cluster, *, on=True):
 def expect_refusal(cluster, fix):
     cluster.start()
     cluster.run(120)
-    assert (cluster.slot().status.display_status, cluster.commands()) == ("Unmanaged", [])
+    assert (cluster.slot().status.display_status, cluster.commands()) == ("Problem", [])
     assert fix in cluster.condition(cluster.slot(), "InvalidSlot").message
 
 

@@ -106,7 +106,7 @@ def test_explain_shows_every_machine_and_schedule(plane, capsys):
     items = json.loads(output)["items"]
     assert (code, len(items)) == (0, len(DAMAGED) + len(schedules))
     for item in (items[0], items[8]):  # A claim and a slot. No operator has written a condition.
-        assert item["status"] == "Unmanaged"
+        assert item["status"] == "Problem"
         assert DAMAGED[item["name"]][2] in item["summary"]
 
 
