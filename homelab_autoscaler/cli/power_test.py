@@ -120,11 +120,11 @@ class PowerCycleRunner:
         try:
             if was_running and _live_claim(slot_state) is None:  # The shutdown is then reported on this claim.
                 self._annotate_slot(replace(test, boots=True))
-                self._wait_for("the machine is claimed", self._find_ready_claim)
+                self._wait_for("the machine is ready", self._find_ready_claim)
             if was_running:
                 self._power_off(test)
             self._annotate_slot(replace(test, boots=True))
-            claim = self._wait_for("the operator claims the machine", self._find_claim)
+            claim = self._wait_for("the operator starts the machine", self._find_claim)
             boot_steps = self._wait_until_ready(claim)
             must_boot_again = False
             self._print_node_retention()  # The boot may have revealed local storage.

@@ -38,9 +38,9 @@ def check_conditions(state: DoctorState) -> Iterator[Finding]:
     elif not any(obj.status.conditions for _, obj, _, _ in _reporting_objects(state)):
         yield check.skipped("No pool or machine has a status yet.")
     elif any(condition_findings(state, other) for other in set(_CHECK_BY_CONDITION.values())):
-        yield check.passed("No pool, machine or claim reports another problem.")
+        yield check.passed("No pool or machine reports another problem.")
     else:
-        yield check.passed("No pool, machine or claim reports a problem.")
+        yield check.passed("No pool or machine reports a problem.")
 
 
 def condition_findings(state: DoctorState, check: DoctorCheck) -> list[Finding]:

@@ -50,7 +50,7 @@ def _check_machine(state: DoctorState, slot: Node) -> Iterator[Finding]:
         )
         fix = (
             f"Keep the machine on with `homelab-autoscaler on {slot.name}`, back up the volumes, and run "
-            f"`{eviction_command(replicas[0].namespace, name)}`. Release the claim when the replicas have moved. "
+            f"`{eviction_command(replicas[0].namespace, name)}`. Set it to auto when the replicas have moved. "
             f"Each replica needs its own node that stays on. See {docs_link('guides/storage.md#longhorn')}."
         )
         yield _CHECK.warning(sanitize_message(message), state.name_of(slot), fix=fix)

@@ -178,7 +178,7 @@ def check_boot_times(state: DoctorState) -> Iterator[Finding]:
             message = f"The boot took {seconds:.0f}s of the {timeout:.0f}s timeout."
             problems.append(check.warning(message, f"nodeclaim/{state.name_of(claim)}", fix=advice))
     if not boots:
-        yield check.skipped("No current claim has a boot time.")
+        yield check.skipped("No running machine has a known boot time.")
     else:
         yield from problems or [check.passed("Recent boots took less than half of their timeout.")]
 

@@ -57,25 +57,25 @@ def test_misspelled_name_gets_a_suggestion_and_no_machine_is_claimed(lab):
     assert claim_uids() <= earlier_claims
 
 
-def test_claim_and_unclaim_wait_for_all_machines(lab):
+def test_on_and_auto_wait_for_all_machines(lab):
     claimed = lab.cli("on", "rack-1", "rack-2", "--wait")
-    assert "rack-1  Booting: " in claimed.stdout
-    assert statuses(lab) == {"rack-1": "Ready", "rack-2": "Ready", "rack-3": "Off"}
+    assert "rack-1  Starting: " in claimed.stdout
+    assert statuses(lab) == {"rack-1": "On", "rack-2": "On", "rack-3": "Off"}
 
-    released = lab.cli("auto", "rack-3", "rack-1", "rack-2", "--wait", check=False)
-    assert released.returncode == 1
-    assert "rack-3 is not claimed" in released.stderr
+    released = lab.cli("auto", "rack-3", "rack-1", "rack-2", "--wait")
+    assert "rack-3 stays off until" in released.stdout
     assert set(statuses(lab).values()) == {"Off"}
     assert lab.commands("rack-1")[-1] == lab.commands("rack-2")[-1] == "off"
     lab.assert_healthy()
 
 
-def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
+def test_wait_times_out_with_the_reason_and_keeps_the_mode(lab):
     lab.cli("freeze", "--for", "1h", "--reason", "new breaker", "--wait")
     result = lab.cli("on", "rack-3", "--timeout", "3s", check=False)
     assert result.returncode == 1
     (error,) = [line for line in result.stderr.splitlines() if line.startswith("Error: timed out")]
     assert "pool rack is frozen until" in error
+    assert "autoscaler auto rack-3" in error
     assert "new breaker" in result.stderr
 
     lab.cli("unfreeze", "rack", "--wait")
@@ -128,7 +128,7 @@ def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
         ("unf", ["unfreeze"]),
         ("on rack-1 --wa", ["--wait"]),
         ("-n default freeze r", ["rack"]),
-        ("--kubeconfig /missing claim r", []),
+        ("--kubeconfig /missing on r", []),
     ],
 )
 def test_bash_completes_commands_flags_and_names(lab, line, expected):
@@ -147,7 +147,7 @@ def test_bash_completes_commands_flags_and_names(lab, line, expected):
 def test_kubectl_plugin_runs_completes_and_names_itself(lab):
     assert "rack-2" in lab.kubectl("homelab", "status", "-n", "default").stdout
     help_text = lab.kubectl("homelab", "on", "--help").stdout
-    assert "kubectl homelab claim mini-1" in help_text
+    assert "kubectl homelab on mini-1" in help_text
     assert "homelab-autoscaler" not in help_text
-    assert "`kubectl homelab explain rack-2`" in lab.kubectl("homelab", "auto", "rack-2", check=False).stderr
+    assert "kubectl homelab on rack-2" in lab.kubectl("homelab", "explain", "rack-2").stdout
     assert lab.kubectl("__complete", "homelab", "on", "").stdout.split() == ["rack-1", "rack-2", "rack-3", ":4"]

@@ -67,7 +67,7 @@ def freeze(
 ) -> None:
     """Freeze pools, so that no machine is powered on, powered off, drained or cordoned.
 
-    Claims wait, and the freeze does not count against their deadlines. A power command that has begun finishes.
+    Requests wait, and the freeze does not count against a boot timeout. A power command that has begun finishes.
     Owners can still reclaim their machines.
 
     Examples:
@@ -150,7 +150,7 @@ def unfreeze(
     namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
 ) -> None:
-    """End the freeze of pools now. Pending operations resume, and claims keep the time that they had left.
+    """End the freeze of pools now. Pending operations resume, with the time that they had left.
 
     Examples:
         # Unfreeze all pools

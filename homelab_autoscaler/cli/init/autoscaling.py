@@ -35,7 +35,7 @@ _DESCRIPTIONS: Final = {
     Autoscaling.WAKE_ON_DEMAND: "the operator itself (best for a few machines, also of different sizes)",
     Autoscaling.CLUSTER_AUTOSCALER: "Cluster Autoscaler (best for many identical machines)",
     Autoscaling.BOTH: "Cluster Autoscaler, and the operator for pods that are tied to one machine",
-    Autoscaling.NONE: "nothing. Only schedules and the claim command power machines on",
+    Autoscaling.NONE: "nothing. Only schedules and users power machines on",
 }
 
 
@@ -90,4 +90,4 @@ def describe_power_off(group: Group, *, has_cluster_autoscaler: bool) -> str:
         )
     if has_cluster_autoscaler:
         return f"Cluster Autoscaler is running. It powers off the machines of pool {group.name} when they are idle."
-    return f"The machines of pool {group.name} stay on until you release them, or until Cluster Autoscaler does."
+    return f"The machines of pool {group.name} stay on until you run `auto` for each, or it is scaled down."

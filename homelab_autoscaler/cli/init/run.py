@@ -413,7 +413,7 @@ class Init:
                 lines += ["The pools differ in:", *differences]
             if not (groups[slot.group].spec.wake_on_demand or installation.has_autoscaler):
                 lines.append(
-                    f"No pod wakes it in the new pool. To keep it on, run: {installation.command('claim', slot.name)}"
+                    f"No pod wakes it in the new pool. To keep it on, run: {installation.command('on', slot.name)}"
                 )
         for slot in slots:
             lines += describe_machine(installation, slot, groups[slot.group], self._selection.ips.get(slot.name, ""))

@@ -195,9 +195,9 @@ def _reason_may_be_on(machine: MachineObjects, node: CoreNode | None) -> str:
     slot, claims, boot = machine.slot, machine.claims, stored_boot(machine.slot, machine.claims)
     # The snapshot has no Leases, so it cannot confirm that the heartbeat has stopped.
     if any(needs_shutdown(claim, boot, appears_off=False) for claim in claims):
-        return "it was powered on for a claim, and no shutdown has been confirmed since"
+        return "it was powered on, and no shutdown has been confirmed since"
     if has_orphaned_shutdown(boot, claims):
-        return "it was powered on for a claim that no longer exists, and no shutdown has been confirmed since"
+        return "it was powered on for a NodeClaim that no longer exists, and no shutdown has been confirmed since"
     if any(entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in slot.status.conditions):
         return "no shutdown was confirmed (PowerUnknown)"
     if node is None:

@@ -253,7 +253,9 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
     if until := snapshot.take_back.outlasted_at(snapshot.node, snapshot.now, deps.settings):
-        message = "the machine was already on, but an earlier shutdown may still be in progress. The claim continues at"
+        message = (
+            "the machine was already on, but an earlier shutdown may still be in progress. The startup continues at"
+        )
         return StepResult(until, (conditions.waiting("EarlierShutdownPossible", f"{message} {format_time(until)}"),))
     conflict = deps.locks.conflict(snapshot.slot)
     return _report_lock(deps, snapshot, conflict) if conflict else CONTINUE

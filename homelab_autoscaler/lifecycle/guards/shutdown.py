@@ -105,7 +105,7 @@ def never_used(inputs: GuardInput) -> Blocked | None:
     )
     until = wait_start + timedelta(seconds=inputs.settings.never_used_wait) if wait_start else snapshot.now
     message = (
-        f"the machine is on but has never been claimed, so it will be powered off at {format_time(until)}. To keep it "
+        f"the machine is on but has never been requested, so it will be powered off at {format_time(until)}. To keep it "
         f"on, run `homelab-autoscaler on {snapshot.slot.name}`"
     )
     return Blocked("NeverClaimed", message, until) if snapshot.now < until else None
@@ -176,7 +176,7 @@ def mass_failure(inputs: GuardInput) -> Blocked | None:
 def return_grace(inputs: GuardInput) -> Blocked | None:
     """Keep a machine on for a while after its owner returned it. They may still be sitting at it."""
     until = inputs.snapshot.return_grace_until
-    message = "the owner returned the machine. Without a claim, it stays on until"
+    message = "the owner returned the machine. Unless it is requested, it stays on until"
     return Blocked("ReturnGrace", f"{message} {format_time(until)}", until) if until else None
 
 

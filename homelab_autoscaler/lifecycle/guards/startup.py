@@ -41,7 +41,7 @@ def already_running(inputs: GuardInput) -> Blocked | None:
         pause = PausedTimers.read_active(snapshot.owning_claim, snapshot.now)
         message = (
             f"Node {snapshot.node_name} is not Ready, but the machine is running or rebooting, so it is not powered "
-            "on. The claim waits until the kubelet has been gone for one boot window. Check `kubectl describe node "
+            "on. The operator waits until the kubelet has been gone for one boot window. Check `kubectl describe node "
             f"{snapshot.node_name}`."
         )
         return Blocked("NodeNotReady", message, pause.until if pause else None)

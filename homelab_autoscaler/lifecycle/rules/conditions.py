@@ -50,7 +50,7 @@ def locked(error: LockHeldError) -> Condition:
 def node_unusable(node: CoreNode | None, problem: str) -> Condition:
     """Return the condition for a claim that found its machine running and waits until the node can accept pods."""
     if node is None:
-        message = f"{problem}. Its claim waits without a timeout. Fix the service or spec.probe.readiness"
+        message = f"{problem}. The operator waits without a timeout. Fix the service or spec.probe.readiness"
         return waiting(PROBE_FAILED, message)
     if node.deleting:
         fix = "let the deletion of the Node finish, then restart the kubelet"
@@ -59,7 +59,7 @@ def node_unusable(node: CoreNode | None, problem: str) -> Condition:
     else:
         fix = f"find out why the taint has not been removed: `kubectl describe node {node.name}`"
     message = (
-        f"The machine is running but cannot accept pods: {problem}. It stays on, and its claim waits without a "
+        f"The machine is running but cannot accept pods: {problem}. It stays on, and the operator waits without a "
         f"timeout. To continue, {fix}."
     )
     return waiting("NodeUnusable", message)
@@ -87,7 +87,7 @@ def startup_overdue(snapshot: SlotSnapshot) -> Condition:
 
 def earlier_startup_running() -> Condition:
     """Return the condition for a claim that waits for the boot of a claim that it superseded."""
-    message = "waiting for the boot that an earlier claim began, so that no second power-on is needed"
+    message = "waiting for the boot that has already begun, so that no second power-on is needed"
     return waiting("EarlierStartupRunning", message)
 
 

@@ -59,11 +59,11 @@ def describe_next_claim(inputs: RequestInput, request: MachineRequest) -> str:
     """Return a message that states who requests the machine, and when it gets its next claim."""
     snapshot, due_at, requested = inputs.snapshot, claim_due_at(inputs), f"{request.requester} requests the machine"
     if due_at is None or due_at <= snapshot.now:
-        return f"{requested}, so it gets a new claim"
+        return f"{requested}, so the operator tries again"
     when = format_time(due_at.replace(microsecond=0))
     if snapshot.power is PowerState.ON:
         return f"{requested}, but a power-off command may take effect until {when}"
-    return f"{requested}. It gets a new claim at {when}, or as soon as it is up"
+    return f"{requested}. The operator tries again at {when}, or as soon as it is up"
 
 
 def has_new_user_request(snapshot: SlotSnapshot) -> bool:

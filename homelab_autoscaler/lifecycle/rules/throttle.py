@@ -54,7 +54,7 @@ def find_circuit_wait(
             ahead.add(key)
     message = (
         f'waiting for another machine on circuit "{circuit.name}" to finish booting (spec.circuit.maxBooting is '
-        f"{limit}). The oldest claim boots next"
+        f"{limit}). The machine that has waited longest boots next"
     )
     return conditions.waiting(conditions.CIRCUIT_BUSY, message) if len(ahead & others.keys()) >= limit else None
 

@@ -37,7 +37,7 @@ _FIXES: Final = {
     RejectionCause.TAINT: "Add a toleration to the pod",
     RejectionCause.TOO_SMALL: "Lower the requests of the pod, or correct spec.nodeCapacity of the slot",
     RejectionCause.MISSING_RESOURCE: "If the machine has this resource, add it to spec.nodeCapacity of the slot",
-    RejectionCause.DEVICE: "If the machine has such a device, claim the machine until its DRA driver has started",
+    RejectionCause.DEVICE: "If the machine has such a device, keep the machine on until its DRA driver has started",
     RejectionCause.ALLOCATED_DEVICE: "Give the pod a ResourceClaim of its own",
     RejectionCause.HOST_PORT: "Change or remove the pod's hostPort",
     RejectionCause.ANTI_AFFINITY: (
@@ -55,7 +55,7 @@ _FIXES: Final = {
     RejectionCause.MAX_SIZE: "Raise spec.maxSize of the Group",
     RejectionCause.NO_WAKE_ON_DEMAND: "Set spec.wakeOnDemand in the Group",
     RejectionCause.FROZEN: "Run `homelab-autoscaler unfreeze POOL`",
-    RejectionCause.BACKOFF: "Find out why those pods did not run. To skip the wait, claim the machine",
+    RejectionCause.BACKOFF: "Find out why those pods did not run. To skip the wait, power the machine on",
     RejectionCause.ALREADY_ON: "Fix what the scheduler reports",
     RejectionCause.BLOCKED: "For the fix, run `{explain}`",
     RejectionCause.UNAVAILABLE: "For the fix, run `{explain}`",

@@ -362,7 +362,7 @@ def test_mount_counts_while_the_power_state_of_its_node_is_unknown(cluster):
     wait_for(cluster, "Ready")
     cluster.set_behaviour("w", kubelet_hung=True)
     cluster.run(1200)
-    assert (cluster.slot("w").status.display_status, cluster.commands()) == ("Unknown", ["on"])
+    assert (cluster.slot("w").status.display_status, cluster.commands()) == ("Problem", ["on"])
 
 
 @pytest.mark.exhaustive
@@ -513,4 +513,4 @@ def test_mounted_machine_stays_on_while_its_slot_is_deleted_and_created_again(cl
     metadata = {"name": "m", "labels": slot["metadata"]["labels"]}
     cluster.client.create_json(Node, {"metadata": metadata, "spec": slot["spec"]}, NAMESPACE)
     cluster.run(900)
-    assert (cluster.commands(), cluster.slot().status.display_status) == (["on"], "Ready")
+    assert (cluster.commands(), cluster.slot().status.display_status) == (["on"], "On")

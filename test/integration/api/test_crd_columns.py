@@ -58,7 +58,7 @@ def test_slot_columns_show_phase_pool_claim_and_last_claim(table):
                     },
                 ],
                 "claim": "w1-7f4b9c00",
-                "displayStatus": "NotReady",
+                "displayStatus": "Problem",
                 "displayStatusSince": "2026-01-01T00:00:00Z",
                 "activationsLast24H": 3,
                 "lastClaim": {"name": "w1-00000000", "phase": "failed", "reason": "MachineGone"},
@@ -69,7 +69,7 @@ def test_slot_columns_show_phase_pool_claim_and_last_claim(table):
     assert row.pop("Age")
     assert row == {
         "Name": "w1",
-        "Status": "NotReady",
+        "Status": "Problem",
         "Phase": "booting",
         "Powerstate": "off",
         "Observed": "OnNotReady",

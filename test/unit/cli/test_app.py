@@ -3,6 +3,7 @@
 import ast
 import re
 import shlex
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -134,3 +135,12 @@ def test_missing_library_is_installed_from_the_clone_instead_of_a_package_index(
     assert result.stderr.endswith("pipx install --force '.[drivers]'\n")
     sources = Path(homelab_autoscaler.__file__).parent.rglob("*.py")
     assert [path for path in sources if "homelab-autoscaler[" in path.read_text(encoding="utf-8")] == []
+
+
+def test_messages_and_pages_suggest_only_commands_that_exist():
+    root = Path(homelab_autoscaler.cli.__file__).parents[2]
+    files = [root / "README.md", *root.glob("docs/**/*.md"), *root.glob("homelab_autoscaler/**/*.py")]
+    suggestion = re.compile(r"""(?:(?:`|^ *)homelab-autoscaler |\.(?:command|own)\(["'])([a-z][a-z-]+)""", re.MULTILINE)
+    names = {name for file in files for name in suggestion.findall(file.read_text())}
+    assert "on" in names
+    assert names <= {*(path[-1] for path in all_commands()), "help"}
