@@ -105,7 +105,7 @@ def never_used(inputs: GuardInput) -> Blocked | None:
     )
     until = wait_start + timedelta(seconds=inputs.settings.never_used_wait) if wait_start else snapshot.now
     message = (
-        f"the machine is on but has never been requested, so it will be powered off at {format_time(until)}. To keep it "
+        f"the machine is on but was never requested, so it will be powered off at {format_time(until)}. To keep it "
         f"on, run `homelab-autoscaler on {snapshot.slot.name}`"
     )
     return Blocked("NeverClaimed", message, until) if snapshot.now < until else None

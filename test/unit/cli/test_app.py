@@ -3,7 +3,6 @@
 import ast
 import re
 import shlex
-import re
 import subprocess
 import sys
 from pathlib import Path
