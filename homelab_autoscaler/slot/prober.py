@@ -31,6 +31,8 @@ log = structlog.get_logger(__name__)
 
 _MAX_ADDRESSES: Final = 8
 _NOT_ALLOWED: Final = f"the probe is not allowed. To allow it, {ALLOW_HINT}"
+_STARTING: Final = frozenset({HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE})
+"""What a service, or the proxy in front of it, returns during every boot."""
 _INTERNAL_ERROR: Final = ProbeStatus(state=ProbeState.NO_RESPONSE, message="the probe failed. See the operator's log")
 
 
@@ -135,7 +137,8 @@ def _find_http_failure(connection: socket.socket, target: HttpGet, deadline: flo
     try:
         client.request("GET", target.path, headers={"User-Agent": "homelab-autoscaler", "Accept": "*/*"})
         with client.getresponse() as response:
-            return "" if HTTPStatus.OK <= response.status < HTTPStatus.BAD_REQUEST else f"HTTP status {response.status}"
+            failure = "the service is not ready" if response.status in _STARTING else f"HTTP status {response.status}"
+            return "" if HTTPStatus.OK <= response.status < HTTPStatus.BAD_REQUEST else failure
     except HTTPException:
         return "no HTTP response. Check the port and the scheme"
 

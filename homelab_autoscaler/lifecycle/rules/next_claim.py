@@ -59,7 +59,7 @@ def describe_next_claim(inputs: RequestInput, request: MachineRequest) -> str:
     """Return a message that states who requests the machine, and when it gets its next claim."""
     snapshot, due_at, requested = inputs.snapshot, claim_due_at(inputs), f"{request.requester} requests the machine"
     if due_at is None or due_at <= snapshot.now:
-        return f"{requested}, so the operator tries again"
+        return f"{requested}, so the operator {'keeps it on' if snapshot.is_running else 'powers it on'}"
     when = format_time(due_at.replace(microsecond=0))
     if snapshot.power is PowerState.ON:
         return f"{requested}, but a power-off command may take effect until {when}"

@@ -145,7 +145,7 @@ STATES = {
     "readiness fails": (
         CHECKED,
         [ON, "break service", 30],
-        ["NotReady On .* HTTP status 503", "running=True", "FAIL Probes"],
+        ["NotReady On .* the service is not ready", "running=True", "FAIL Probes"],
     ),
     "found not ready": (
         CHECKED,

@@ -68,6 +68,8 @@ def run(probe, allowed=("127.0.0.0/8", "::1"), **options):
         (b"HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\n\r\n", ""),
         (b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n", ""),
         (b"HTTP/1.1 400 secret\r\n\r\nHTTP/1.1 200 OK\r\n", "HTTP status 400"),
+        (b"HTTP/1.1 502 Bad Gateway\r\n\r\n", "the service is not ready"),
+        (b"HTTP/1.1 503 Service Unavailable\r\n\r\n", "the service is not ready"),
         (b"SSH-2.0-secret\r\n", NOT_HTTP),
         (b"", NOT_HTTP),
     ],

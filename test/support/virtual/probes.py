@@ -39,5 +39,5 @@ class FakeProber:
             return ProbeStatus(state=ProbeState.NO_RESPONSE, message=f"{host}:{probe.target.port}: no response")
         address = self.addresses.get(name, "")
         if probe.readiness and name in self.not_ready:
-            return ProbeStatus(state=ProbeState.NOT_READY, message=f"{host}: HTTP status 503", address=address)
+            return ProbeStatus(state=ProbeState.NOT_READY, message=f"{host}: the service is not ready", address=address)
         return ProbeStatus(state=ProbeState.READY, address=address)
