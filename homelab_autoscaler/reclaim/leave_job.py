@@ -102,7 +102,7 @@ class LeaveJobRunner:
         problem, requeue_at = self._deps.pods.check_start_problem(job, snapshot.now)
         if not problem:
             return _in_progress(f"Job {job.name} is running", requeue_at)
-        text = job_cannot_start(job.name, problem).message
+        text = job_cannot_start(job, problem).message
         cannot_start = new_condition(ReclaimCondition.LEFT_CLUSTER, False, events.JOB_CANNOT_START, text)
         already_reported = any(existing.message == cannot_start.message for existing in reclaim.status.conditions)
         if not already_reported:

@@ -137,10 +137,15 @@ class Pod(KubeObject):
         return self.status.phase in {"Succeeded", "Failed"}
 
     @property
+    def all_container_statuses(self) -> tuple[ContainerStatus, ...]:
+        """The statuses of the pod's containers, followed by those of its init containers."""
+        return (*self.status.container_statuses, *self.status.init_container_statuses)
+
+    @property
     def ever_ran(self) -> bool:
         """Whether the kubelet has reported that any container of the pod started."""
-        statuses = (*self.status.container_statuses, *self.status.init_container_statuses)
-        return self.status.phase in {"Running", "Succeeded"} or any(entry.ever_started for entry in statuses)
+        has_started = any(entry.ever_started for entry in self.all_container_statuses)
+        return self.status.phase in {"Running", "Succeeded"} or has_started
 
     @property
     def pvc_names(self) -> list[str]:

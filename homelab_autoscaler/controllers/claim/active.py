@@ -19,6 +19,7 @@ from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.controllers.claim.cleanup import claims_to_summarize, reconcile_deleting, record_summary
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.lifecycle.rules.conditions import with_start_problem
 from homelab_autoscaler.lifecycle.rules.earlier_boot import earlier_boot_deadline
 from homelab_autoscaler.lifecycle.rules.next_claim import has_new_user_request
 from homelab_autoscaler.lifecycle.rules.pause import found_machine_running, updated_claim_pause
@@ -72,7 +73,7 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     if is_past_deadline(claim, snapshot.now) and deps.overdue_startups.is_postponed(snapshot):
         return deps.after_retry_interval(snapshot.now)
     if failure := _find_exceeded_startup_limit(deps, snapshot, claim):
-        deps.claim_status.fail(claim, failure.reason, failure.message)
+        deps.claim_status.fail(claim, failure.reason, with_start_problem(failure.message, snapshot.slot))
         return None
     pause = PausedTimers.read_active(claim, snapshot.now)
     return pause.until if pause is not None else claim.spec.deadline_at

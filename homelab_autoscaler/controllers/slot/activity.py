@@ -72,7 +72,7 @@ def _advance(
     slot, record, claim = snapshot.slot, snapshot.activity, snapshot.owning_claim
     if claim is not None and claim.wants_machine and claim.is_starting_up:
         return None  # A write could conflict with those of the startup.
-    if (job := deps.cached.jobs.get(_job_name(slot), slot.namespace)) is not None:
+    if (job := find_check_job(deps, slot)) is not None:
         return _follow_job(deps, snapshot, job, needs_baseline=needs_baseline)
     if wait is None and not _is_script_starting(deps, snapshot):
         if _is_power_off_due(snapshot):
@@ -95,6 +95,11 @@ def _take_baseline(deps: ControllerDependencies, snapshot: SlotSnapshot) -> date
     if last and abs(snapshot.now - last) < activity.SAMPLE_INTERVAL:
         return last + activity.SAMPLE_INTERVAL
     return _create_job(deps, snapshot)
+
+
+def find_check_job(deps: ControllerDependencies, slot: Node) -> Job | None:
+    """Return the cached Job of the slot's activity check, or None."""
+    return deps.cached.jobs.get(_job_name(slot), slot.namespace)
 
 
 def _job_name(slot: Node) -> str:

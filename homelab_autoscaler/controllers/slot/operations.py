@@ -283,7 +283,7 @@ def _report_blocked_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -
         cause, recheck_at = deps.pods.check_start_problem(job, snapshot.now)
         result |= StepResult(requeue_at=recheck_at)
         if cause:
-            cannot_start = conditions.job_cannot_start(job.name, cause)
+            cannot_start = conditions.job_cannot_start(job, cause)
             publish_if_changed(deps, snapshot, cannot_start, events.JOB_CANNOT_START)
             result |= StepResult(conditions=(cannot_start,))
     return result

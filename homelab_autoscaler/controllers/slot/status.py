@@ -11,6 +11,7 @@ from homelab_api.v2alpha1 import SlotCondition
 from homelab_api.v2alpha1.request import MAX_REQUESTS, PowerOffDelay
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.controllers.slot.job_failure import lasting_job_failure
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
@@ -123,6 +124,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         conditions.shared_provider_id_condition(snapshot.node, deps.cached.nodes),
         deps.power_status.current_condition(snapshot),
         power_mismatch_condition(slot),
+        lasting_job_failure(deps, snapshot, result.conditions),
     )
     changes = [*result.conditions, *filter(None, states)]
     warnings = (

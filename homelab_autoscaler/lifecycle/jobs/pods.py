@@ -288,13 +288,11 @@ def _has_started(pod: Pod) -> bool:
     """Return whether a container has started, other than the activity check, which changes nothing."""
     if _container_status(pod, CHECK_CONTAINER) is None:
         return pod.ever_ran
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    return any(entry.ever_started for entry in statuses if entry.name != CHECK_CONTAINER)
+    return any(entry.ever_started for entry in pod.all_container_statuses if entry.name != CHECK_CONTAINER)
 
 
 def _container_status(pod: Pod, name: str) -> ContainerStatus | None:
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    return next((entry for entry in statuses if entry.name == name), None)
+    return next((entry for entry in pod.all_container_statuses if entry.name == name), None)
 
 
 def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
@@ -320,8 +318,7 @@ def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
 
 def _has_node_restarted(pod: Pod) -> bool:
     """Return whether the container runtime has lost a container. containerd then reports the exit code 255."""
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    return any(entry.termination_reason == "Unknown" for entry in statuses)
+    return any(entry.termination_reason == "Unknown" for entry in pod.all_container_statuses)
 
 
 def _has_failed_by_itself(job: Job, pod: Pod) -> bool:
@@ -329,8 +326,9 @@ def _has_failed_by_itself(job: Job, pod: Pod) -> bool:
     driver = read_driver_exit(job, pod)
     if pod.deleting or pod.status.reason or _has_node_restarted(pod) or (driver and driver.result.stopped):
         return False
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    return any(entry.terminated and entry.terminated[0] not in {0, *_KILLED_CODES} for entry in statuses)
+    return any(
+        entry.terminated and entry.terminated[0] not in {0, *_KILLED_CODES} for entry in pod.all_container_statuses
+    )
 
 
 def _has_no_pod_yet(job: Job) -> bool:

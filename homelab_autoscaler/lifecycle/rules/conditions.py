@@ -9,18 +9,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
 from homelab_api.conditions import find_condition, new_condition, sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.rules.missing_kubelet import PROBE_FAILED
 from homelab_autoscaler.phase import has_foreign_cordon, has_lasting_cordon
+from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.power_off_command import Failure
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from homelab_api.core import CoreNode
+    from homelab_api.core import CoreNode, Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.lock import LockHeldError
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
@@ -91,9 +93,22 @@ def earlier_startup_running() -> Condition:
     return waiting("EarlierStartupRunning", message)
 
 
-def job_cannot_start(job_name: str, message: str) -> Condition:
-    """Return the condition for an unsuspended Job whose pod exists but does not start."""
-    return waiting(events.JOB_CANNOT_START, f"Job {job_name} cannot start: {message}")
+def job_cannot_start(job: Job, cause: str) -> Condition:
+    """Return the condition for an unsuspended Job whose pod does not start. Its message begins with the Job's type."""
+    message = f"{job_type(job) or names.JOB_TYPE_ACTIVITY} Job {job.name} cannot start: {cause}"
+    return waiting(events.JOB_CANNOT_START, message)
+
+
+def find_start_problem(slot_conditions: Iterable[Condition]) -> Condition | None:
+    """Return the condition that reports why a Job cannot or could not start, or None."""
+    return next((entry for entry in slot_conditions if entry.reason == events.JOB_CANNOT_START), None)
+
+
+def with_start_problem(message: str, slot: Node) -> str:
+    """Add the slot's reason why a startup Job could not start to the message of a failed claim, if that lacks it."""
+    problem = find_start_problem(slot.status.conditions)
+    cause = problem.message.partition(": ")[2] if problem and problem.message.startswith(names.JOB_TYPE_STARTUP) else ""
+    return message if cause in message else f"a startup Job could not start: {cause}; {message}"
 
 
 def unanswered_wake(slot: Node, claim: NodeClaim | None) -> str:

@@ -26,6 +26,7 @@ from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
 from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.lifecycle.operation.watch import find_job_failure
+from homelab_autoscaler.lifecycle.rules.conditions import with_start_problem
 from homelab_autoscaler.lifecycle.rules.pause import timeout_start
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
@@ -190,7 +191,7 @@ def fail_claim(ctx: TransitionContext) -> None:
     """Fail the claim for its failed Job, unless it has been released or has ended in the meantime."""
     fresh_claim = reread(ctx.deps.client, ctx.require_claim())
     if fresh_claim and fresh_claim.is_starting_up:
-        ctx.deps.claim_status.fail(fresh_claim, Reason(ctx.end.reason), ctx.end.message)
+        ctx.deps.claim_status.fail(fresh_claim, Reason(ctx.end.reason), with_start_problem(ctx.end.message, ctx.slot))
 
 
 def unlock(ctx: TransitionContext) -> None:
@@ -204,6 +205,8 @@ def fail_stuck_claim(ctx: TransitionContext) -> None:
     ctx.deps.claim_status.fail(
         ctx.require_claim(),
         Reason.STUCK_TRANSITION,
-        "the startup did not finish in time. Check the machine and the logs of its startup Job",
+        with_start_problem(
+            "the startup did not finish in time. Check the machine and the logs of its startup Job", ctx.slot
+        ),
     )
     ctx.deps.locks.clear_stale(ctx.slot)

@@ -47,6 +47,7 @@ from homelab_autoscaler.lifecycle.observation.identity import foreign_namespace
 from homelab_autoscaler.lifecycle.observation.outdated import is_outdated
 from homelab_autoscaler.lifecycle.operation import rollback
 from homelab_autoscaler.lifecycle.operation.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.lifecycle.rules.conditions import with_start_problem
 from homelab_autoscaler.lifecycle.rules.overdue import can_pass_gate
 from homelab_autoscaler.lifecycle.rules.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.phase import unusable_reason
@@ -327,7 +328,7 @@ def remove_own_cordon(ctx: TransitionContext) -> None:
 
 def fail_claim(ctx: TransitionContext) -> None:
     """Fail the claim. The decision table then requests a shutdown."""
-    claim, message = ctx.require_claim(), ctx.end.message
+    claim, message = ctx.require_claim(), with_start_problem(ctx.end.message, ctx.slot)
     ctx.deps.claim_status.fail(claim, Reason.READINESS_GATE_TIMEOUT, message)
     ctx.deps.recorder.event(ctx.slot, "Warning", events.READINESS_GATE_TIMEOUT, message)
 

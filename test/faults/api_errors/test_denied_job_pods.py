@@ -49,7 +49,7 @@ def test_startup_pod_denied_until_the_timeout_needs_no_shutdown(cluster):
     assert POLICY in ended.status.message
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
     cluster.run(60)
-    assert reported_denial(cluster.slot()) == "", "no pod is needed any more"
+    assert POLICY in reported_denial(cluster.slot())
     assert job_commands(cluster) == []
 
 
@@ -65,7 +65,6 @@ def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, deleted_a
     cluster.run(330)
     assert cluster.jobs() == []
     assert job_commands(cluster) == []
-    assert reported_denial(cluster.slot()) == ""
 
 
 def test_job_without_pod_or_denial_event_runs_until_timeout(cluster, monkeypatch):
