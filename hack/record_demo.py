@@ -50,7 +50,7 @@ def main() -> int:
             break
         stream.feed(data)
         screen_text = "\n".join(screen.display)
-        shows_pod = " Ready " in screen_text and "1 pod" in screen_text
+        shows_pod = " On " in screen_text
         if not captured and SCREENSHOT_TRIGGER in screen_text and shows_pod:
             captured = True
             save_screenshot(screen, "demo.svg", "homelab-autoscaler demo")

@@ -56,8 +56,8 @@ def test_cluster_autoscaler_demo_powers_each_used_machine_on_and_off_once(tmp_pa
     assert re.search(r"Read-only web UI .*: http://127.0.0.1:\d+/dashboard", done.stdout)
     assert "All machines are off again" in done.stdout
     scale_down = done.stdout.partition("Deleting the pods")[2].partition("All machines are off again")[0]
-    assert "PoweringOff" in scale_down
-    assert "Booting" not in scale_down
+    assert "Stopping" in scale_down
+    assert "Starting" not in scale_down
     assert sorted(power_commands(done.stdout)) == [
         ("rack-1", "off"),
         ("rack-1", "on"),
@@ -76,7 +76,7 @@ def test_schedule_demo_powers_workstation_on_and_off_once(tmp_path):
     assert "closed, opens today at 19:00" in done.stdout
 
 
-def test_ups_demo_sheds_two_pools_in_order_and_restores_their_claims(tmp_path):
+def test_ups_demo_sheds_two_pools_in_order_and_powers_them_on_again(tmp_path):
     done = run_demo("--ups", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
@@ -142,7 +142,7 @@ def test_default_demo_wakes_only_the_gpu_machine_and_leaves_a_usable_cluster(tmp
         assert "does not contact real ones" in status.stdout + status.stderr
         header, body, url = re.search(r"curl -H 'Authorization: (.+)' --json '(.+)' (\S+)", text).groups()
         headers = {"Authorization": header, "Content-Type": "application/json"}
-        for target in (url, url.replace("machines", "schedules").replace("gpu/claim", "office/extend")):
+        for target in (url, url.replace("machines", "schedules").replace("gpu/on", "office/extend")):
             urllib.request.urlopen(urllib.request.Request(target, body.encode(), headers)).close()
         ledger = tmp_path / "demo" / "power-ledger.jsonl"
         eventually(lambda: ledger.read_text().count("\n") == 4, 60, what="two more power commands")

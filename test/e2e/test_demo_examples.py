@@ -1,5 +1,6 @@
 """Plays the use cases with `demo --example`."""
 
+import re
 import select
 import shutil
 import socket
@@ -61,10 +62,14 @@ def test_example_sends_the_power_commands_of_its_use_case(name, tmp_path):
         received, expected = sorted(received), sorted(expected)
     assert received == expected
     assert "What the demo replaced" in done.stdout
+    assert not re.search(r": Problem |HTTP status|\bclaim", done.stdout), done.stdout
+    if name == "nas":
+        film = done.stdout.index("nas: On (in use: a Jellyfin stream is playing")
+        assert film < done.stdout.index("The film ends") < done.stdout.index("nas: Stopping")
 
 
 @pytest.mark.exhaustive
-def test_edited_example_can_be_claimed_afterwards_and_its_addresses_receive_nothing(tmp_path):
+def test_edited_example_can_be_powered_on_afterwards_and_its_addresses_receive_nothing(tmp_path):
     directory, trace = tmp_path / "demo", tmp_path / "ran"
     with socket.create_server(("127.0.0.7", 0)) as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
         host, port = tcp.getsockname()
@@ -81,13 +86,13 @@ def test_edited_example_can_be_claimed_afterwards_and_its_addresses_receive_noth
         }
         edit_example(tmp_path, "nas", changes)
         with demo_with_keep("--example=nas", f"--data-dir={directory}", cwd=tmp_path) as text:
-            claim = run_in_demo(directory, *CLI, "claim", "attic", "--wait")
+            on = run_in_demo(directory, *CLI, "on", "attic", "--wait")
             doctor = run_in_demo(directory, *CLI, "doctor")
         contacted, _, _ = select.select([tcp, udp], [], [], 0)
 
     assert power_commands(text) == [("attic", "on"), ("attic", "off")]
     assert "idle timeout of 1m" in text
-    assert claim.returncode == 0, claim.stdout + claim.stderr
+    assert on.returncode == 0, on.stdout + on.stderr
     assert (directory / "power-ledger.jsonl").read_text().count('"command": "on"') == 2
     assert doctor.returncode == 0, doctor.stdout + doctor.stderr
     assert not contacted

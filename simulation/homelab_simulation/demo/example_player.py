@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from abc import abstractmethod
 from typing import TYPE_CHECKING, Final
+from urllib.request import Request
 
 from rich.console import Group as Lines
 from rich.table import Table
@@ -84,7 +85,7 @@ class ExamplePlayer(Scenario):
             self.step(f"Applying {self.files.directory}")
             self._apply_files()
             self.wait(
-                "the machines were not reported as Off or Ready",
+                "the machines were not reported as Off or On",
                 lambda now: all(slot.status.phase in {SlotPhase.OFF, SlotPhase.READY} for slot in now.slots),
             )
             self.play()
@@ -109,7 +110,7 @@ class ExamplePlayer(Scenario):
         if any(slot.spec.probe for slot in self.files.slots):
             replaced["Probe"] = "it asks the simulator whether the machine is up"
         if any(slot.spec.activity_check for slot in self.files.slots):
-            replaced["Activity check"] = "it always reports that the machine is idle"
+            replaced["Activity check"] = "its Job asks the simulator whether the machine is in use"
         if self.speed_up != 1:
             replaced["Time"] = (
                 f"the pools' idle and UPS times are divided by {self.speed_up:g}, "
@@ -137,9 +138,9 @@ class ExamplePlayer(Scenario):
         machine = self.files.slots[-1].name
         return (
             "homelab-autoscaler status",
-            f"homelab-autoscaler claim {machine} --wait   # Keep the machine on",
+            f"homelab-autoscaler on {machine} --wait   # Keep the machine on",
             f"homelab-autoscaler explain {machine}",
-            f"homelab-autoscaler unclaim {machine}",
+            f"homelab-autoscaler auto {machine}   # Let the operator decide again",
         )
 
     def step(self, text: str) -> None:
@@ -178,12 +179,17 @@ class ExamplePlayer(Scenario):
             entry["name"]: Power(entry["power"]) for entry in json.loads(fetch(f"{self._bmc}/machines"))["machines"]
         }
 
+    def set_use(self, machine: str, use: str) -> None:
+        """Set what the machine's activity check reports. With "", the machine is idle."""
+        url, body = f"{self._bmc}/machines/{machine}/behaviour", json.dumps({"use": use}).encode()
+        fetch(Request(url, body, method="PATCH"))  # noqa: S310 - the simulator's URL
+
     def received(self, command: str) -> list[str]:
         """Return the machines that have received the power command `on` or `off`, in order."""
         return [entry.machine for entry in parse_ledger(fetch(f"{self._bmc}/ledger?command={command}"))]
 
     def wait_until_on(self, *machines: str, after: float = 0) -> None:
-        """Wait until the machines have booted and are Ready. `after` is a time from the files that passes first."""
+        """Wait until the machines have booted and are On. `after` is a time from the files that passes first."""
         self._wait_for_machines(machines, Power.UP, SlotPhase.READY, after, "did not boot")
 
     def wait_until_off(self, *machines: str, after: float = 0) -> None:

@@ -92,14 +92,14 @@ def _interrupt(signum: int, frame: FrameType | None) -> None:
 
 
 def _api_example(outcome: ScenarioResult, web_url: str) -> str:
-    """Return a curl command that claims a machine without a schedule, or else one that reads the totals."""
+    """Return a curl command that powers on a machine without a schedule, or else one that reads the totals."""
     origin, _, secret = web_url.partition(f"{DASHBOARD}?secret=")
     curl = f"curl -H 'Authorization: Bearer {secret}'"
     scheduled = {schedule.spec.slot_ref.name for schedule in outcome.snapshot.schedules if schedule.spec.slot_ref}
     slot = next((slot for slot in outcome.snapshot.slots if slot.name not in scheduled), None)
     if slot is None:
         return f"{curl} {origin}{API}/summary"
-    return f"""{curl} --json '{{"for": "2h"}}' {origin}{API}/machines/{slot.namespace}/{slot.name}/claim"""
+    return f"""{curl} --json '{{"for": "2h"}}' {origin}{API}/machines/{slot.namespace}/{slot.name}/on"""
 
 
 def _print_keep_instructions(

@@ -10,8 +10,9 @@ from rich.live import Live
 from rich.padding import Padding
 from rich.text import Text
 
-from homelab_autoscaler.cli.output.status_table import pool_table
-from homelab_autoscaler.views.slot_summary import summarize_slots
+from homelab_api.conditions import find_condition
+from homelab_api.v2alpha1 import DisplayStatus, SlotCondition
+from homelab_autoscaler.cli.output.status_table import machine_rows, pool_table
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -47,17 +48,19 @@ class Screen(Protocol):
 
 
 class SlotChangeTracker:
-    """Compares successive snapshots and describes each slot whose display status changed."""
+    """Describes each machine whose status has changed, or that stays on for a new reason, such as use."""
 
     def __init__(self) -> None:
-        self._last: dict[str, str] = {}
+        self._last: dict[str, tuple[str, str]] = {}
 
     def update(self, snapshot: PoolSnapshot) -> list[str]:
         """Return one line for each slot that changed since the previous call."""
         lines = []
-        for current in summarize_slots(snapshot):
-            if current.status and current.status != self._last.get(current.slot):
-                self._last[current.slot] = current.status
+        for slot, current in machine_rows(snapshot):
+            wait = find_condition(slot.status.conditions, SlotCondition.WAITING)
+            shown = current.status, wait.message if wait and current.status == DisplayStatus.ON else ""
+            if current.status and shown != self._last.get(current.slot):
+                self._last[current.slot] = shown
                 lines.append(f"{current.slot}: {current.status} ({current.reason})")
         return lines
 

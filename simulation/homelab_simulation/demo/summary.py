@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _OFF_HOURS_PER_DAY: Final = 20
 _BAR_WIDTH: Final = 32
 """The width of a timeline bar, in characters."""
-_STATUS_CHARACTERS: Final = {"Off": "·", "Pending": "░", "Booting": "▒", "Ready": "█"}
+_STATUS_CHARACTERS: Final = {"Off": "·", "Starting": "▒", "On": "█", "Stopping": "░"}
 _OTHER_STATUS_CHARACTER: Final = "▓"
 
 
@@ -97,8 +97,8 @@ def parse_ledger(lines: str) -> list[PowerCommand]:
     ]
 
 
-def fetch(url: str) -> str:
-    """Return the body of a local URL as text."""
+def fetch(url: str | urllib.request.Request) -> str:
+    """Return the response to a local request as text."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # Never use a proxy for loopback.
     with opener.open(url, timeout=10) as response:
         text: str = response.read().decode()

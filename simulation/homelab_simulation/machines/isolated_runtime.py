@@ -101,6 +101,8 @@ class IsolatedRuntime(ProcessRuntime):
 
     async def _result(self, machine: Machine, request: PowerRequest) -> PowerResult:
         if request.check and request.action is PowerAction.QUERY:
+            if machine.power is Power.UP and machine.behaviour.use:
+                return PowerResult(message=machine.behaviour.use, activity=Activity.IN_USE)
             activity = Activity.IDLE if machine.power is Power.UP else Activity.UNREACHABLE
             return PowerResult(message="the demo simulates the activity check", activity=activity)
         message = "the demo simulates the power device"

@@ -61,6 +61,7 @@ class Behaviour:
         clock_skew: How far the machine's clock is ahead. Negative values mean behind.
         startup_taints: Taints that the node registers with. On a real node, a network plugin or similar removes them.
         startup_taints_clear: Time from Ready until the startup taints are removed, or None for never.
+        use: The use that the demo's activity check reports, or "" for an idle machine.
     """
 
     reply_delay: float = 0.0
@@ -78,6 +79,7 @@ class Behaviour:
     clock_skew: float = 0.0
     startup_taints: tuple[JsonObject, ...] = ()
     startup_taints_clear: float | None = 5.0
+    use: str = ""
 
     def with_changes(self, values: JsonObject) -> Behaviour:
         """Return a copy with the fields from a JSON object applied.
@@ -90,7 +92,7 @@ class Behaviour:
         for name, value in values.items():
             if name not in known:
                 raise ValueError(f'unknown behaviour "{name}": choose from {", ".join(known)}')
-            checked[name] = _validated_value(name, value)
+            checked[name] = str(value) if name == "use" else _validated_value(name, value)
         return replace(self, **checked)
 
     def scaled(self, factor: float) -> Behaviour:

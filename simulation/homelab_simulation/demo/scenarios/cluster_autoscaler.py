@@ -81,7 +81,7 @@ class ClusterAutoscalerScenario(Scenario):
             "homelab-autoscaler status",
             "kubectl get slots,nodeclaims",
             "kubectl get events",
-            "homelab-autoscaler claim rack-1   # Power on a machine",
+            "homelab-autoscaler on rack-1   # Power on a machine",
             f"curl {outcome.endpoints.bmc}/ledger   # List all power commands",
         )
 
@@ -124,17 +124,17 @@ class ClusterAutoscalerScenario(Scenario):
         self._wait_for_snapshot(
             client,
             lambda snapshot: len(_active_claims(snapshot)) == _PODS,
-            f"{_PODS} claims did not appear",
+            f"{_PODS} machines were not requested",
             START_TIMEOUT,
         )
         self._screen.step(f"Cluster Autoscaler requested {_PODS} machines. The operator is powering them on")
         self._wait_for_snapshot(
             client,
             lambda snapshot: sum(claim.phase is ClaimPhase.READY for claim in snapshot.claims) == _PODS,
-            f"{_PODS} claims did not become ready",
+            f"{_PODS} machines did not become ready",
             timeout,
         )
-        self._screen.step("The machines are ready, and the pods are running on them")
+        self._screen.step("The machines are on, and the pods are running on them")
         self._wait_for_snapshot(
             client, lambda snapshot: _running_pod_count(snapshot) == _PODS, "the pods did not run", timeout
         )

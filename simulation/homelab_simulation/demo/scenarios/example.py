@@ -30,6 +30,11 @@ _KEDA_COOLDOWN: Final = 300
 """KEDA's default `cooldownPeriod`, in seconds."""
 _ORDER_MARGIN: Final = 2.0
 """Power commands that are due within this many real seconds may arrive in any order."""
+_FILM: Final = "a Jellyfin stream is playing"
+_FILM_SECONDS: Final = 600
+"""How long the film continues after the activity check has found it."""
+_CHECK_SECONDS: Final = 900
+"""An upper limit for the time between two activity checks."""
 _GAME: Final = Process(pid=1, comm=b"steam", cmdline=b"steam")
 
 
@@ -76,7 +81,36 @@ def _ci_runners(demo: ExamplePlayer) -> None:
     _power_off_when_idle(demo, *_running_machines(demo))
 
 
-def _backup(demo: ExamplePlayer, reason: str) -> None:
+def _backup(demo: ExamplePlayer) -> None:
+    _run_backup(demo, "The pod needs the backup disk")
+    _power_off_when_idle(demo, demo.files.slots[0].name)
+
+
+def _nas(demo: ExamplePlayer) -> None:
+    demo.replaces("Film", "the simulator answers like examples/nas/activity.d/jellyfin")
+    machine = demo.files.slots[0].name
+    if demo.files.slots[0].spec.activity_check is None:
+        raise CommandError(f"{machine} never powers off. Set spec.activityCheck in {demo.files.directory}/pool.yaml")
+    _run_backup(demo, "The pod mounts a share of the NAS")
+    demo.set_use(machine, _FILM)
+    seconds = _idle_seconds(demo, machine)
+    demo.step(f"You start a film. After the idle timeout of {format_age(seconds)}, the operator checks for use")
+    demo.wait(
+        f"the activity check of {machine} did not report the film",
+        lambda now: any(_FILM in entry.message for entry in now.slots[0].status.conditions),
+        seconds / demo.speed_up,
+    )
+    demo.step(f"The activity check reports the film, so {machine} stays on")
+    demo.pause(_FILM_SECONDS)
+    if demo.received("off"):
+        raise CommandError(f"{machine} was powered off during the film")
+    demo.set_use(machine, "")
+    demo.step(f"The film ends. After two checks in a row find no use, the operator powers off {machine}")
+    demo.wait_until_off(machine, after=2 * _CHECK_SECONDS)
+    demo.step(f"{machine} is off again")
+
+
+def _run_backup(demo: ExamplePlayer, reason: str) -> None:
     demo.replaces("Clock", "the demo starts the CronJob's Job immediately")
     cron_job, machine = demo.files.find("CronJob"), demo.files.slots[0].name
     job = cron_job | {"kind": "Job", "spec": cron_job["spec"]["jobTemplate"]["spec"]}
@@ -92,7 +126,6 @@ def _backup(demo: ExamplePlayer, reason: str) -> None:
     demo.step("The backup runs")
     _wait_for_job(demo, job)
     demo.step("The backup has finished")
-    _power_off_when_idle(demo, machine)
 
 
 def _gaming_pc(demo: ExamplePlayer) -> None:
@@ -166,7 +199,7 @@ def _wait_in_order(demo: ExamplePlayer, command: str, supply: str, delays: dict[
 def _hypervisor(demo: ExamplePlayer) -> None:
     job, vm = demo.files.find("Job"), next((slot for slot in demo.files.slots if slot.spec.depends_on), None)
     if vm is None:
-        raise CommandError(f"no slot names its host. Set spec.dependsOn in {demo.files.directory}/pool.yaml")
+        raise CommandError(f"no machine names its host. Set spec.dependsOn in {demo.files.directory}/pool.yaml")
     host = vm.spec.depends_on[0]
     demo.step(f"The Job {_key(job)[0]} needs the virtual machine {vm.name}, whose host {host} is off")
     demo.create(job)
@@ -222,11 +255,11 @@ def _key(body: JsonObject) -> tuple[str, str]:
 
 
 USE_CASES: Final[dict[str, Callable[[ExamplePlayer], None]]] = {
-    "backup": partial(_backup, reason="The pod needs the backup disk"),
+    "backup": _backup,
     "ci-runners": _ci_runners,
     "gaming-pc": _gaming_pc,
     "hypervisor": _hypervisor,
-    "nas": partial(_backup, reason="The pod mounts a share of the NAS"),
+    "nas": _nas,
     "ollama": partial(_ollama, reason="The pod needs a GPU"),
     "ollama-standalone": partial(_ollama, reason="The proxy's pod has the annotation needs-machines"),
     "power-cut": _power_cut,

@@ -34,8 +34,8 @@ if TYPE_CHECKING:
 _COMPUTE: Final = "compute"
 _STORAGE: Final = "storage"
 _POOL_SIZES: Final = {_COMPUTE: 2, _STORAGE: 1}
-_CLAIMED: Final = {name: pool.slot_name(1, name) for name in _POOL_SIZES}
-"""The machine of each pool that has a manual claim."""
+_TURNED_ON: Final = {name: pool.slot_name(1, name) for name in _POOL_SIZES}
+"""The machine of each pool whose mode is on."""
 _STEP_SECONDS: Final = 900.0
 """The longest time that a step may take, before applying the time factor."""
 
@@ -76,7 +76,7 @@ class UpsScenario(Scenario):
         return (
             "homelab-autoscaler ups status   # The simulated UPS has stopped, which changes no machine",
             "kubectl events --for group/compute",
-            f"homelab-autoscaler explain {_CLAIMED[_COMPUTE]}",
+            f"homelab-autoscaler explain {_TURNED_ON[_COMPUTE]}",
         )
 
     def _create_objects(self, client: Client, endpoints: SandboxEndpoints) -> None:
@@ -103,8 +103,8 @@ class UpsScenario(Scenario):
         self._wait_until(
             client, lambda snapshot: all(_is_off(snapshot, name) for name in _POOL_SIZES), "the machines were not Off"
         )
-        self._screen.step(f"$ homelab-autoscaler on {' '.join(_CLAIMED.values())}")
-        for machine in _CLAIMED.values():
+        self._screen.step(f"$ homelab-autoscaler on {' '.join(_TURNED_ON.values())}")
+        for machine in _TURNED_ON.values():
             set_on(Actor(client, self._clock), client.get(Node, machine, pool.NAMESPACE), None)
         for name in _POOL_SIZES:
             self._wait_until_ready(client, name)
@@ -122,14 +122,14 @@ class UpsScenario(Scenario):
         self._screen.info("compute is off. storage keeps running on battery.")
         self._set_ups("OB DISCHRG", 35, "The battery runs down. Now storage is powered off")
         self._wait_until(client, lambda snapshot: _is_off(snapshot, _STORAGE), "storage was not powered off")
-        self._screen.info("All machines were shut down cleanly. The users' requests are still stored.")
+        self._screen.info("Both machines were shut down cleanly. compute-1 and storage-1 keep the mode on.")
 
     def _restore_power(self, client: Client) -> None:
         self._set_ups("OL CHRG", 36, "The power is back. storage returns first, after a minute of stable power")
         self._wait_until_ready(client, _STORAGE)
         self._set_ups("OL CHRG", 80, "The battery has recharged. Now compute returns")
         self._wait_until_ready(client, _COMPUTE)
-        self._screen.step("Both claimed machines are back. compute-2 had no request, so it stayed off")
+        self._screen.step("Both machines are on again. compute-2 had no request, so it stayed off")
 
     def _set_ups(self, status: str, charge: int, heading: str) -> None:
         self._screen.step(heading)
@@ -144,7 +144,7 @@ class UpsScenario(Scenario):
         )
 
     def _wait_until_ready(self, client: Client, pool_name: str) -> None:
-        machine = _CLAIMED[pool_name]
+        machine = _TURNED_ON[pool_name]
         self._wait_until(
             client,
             lambda snapshot: (

@@ -73,7 +73,7 @@ class WakeOnDemandScenario(Scenario):
         del outcome
         return (
             "homelab-autoscaler status",
-            "homelab-autoscaler claim gpu --wait   # Power on a machine",
+            "homelab-autoscaler on gpu --wait   # Power on a machine",
             "homelab-autoscaler explain gpu",
             "homelab-autoscaler doctor",
         )
@@ -83,7 +83,9 @@ class WakeOnDemandScenario(Scenario):
         container = {"name": _POD, "image": "local/ollama", "resources": {"requests": _GPU, "limits": _GPU}}
         spec = {"terminationGracePeriodSeconds": 1, "containers": [container]}
         client.create_json(Pod, {"metadata": {"name": _POD}, "spec": spec}, "default")
-        self._wait_for_snapshot(client, lambda snapshot: bool(snapshot.claims), "no machine was claimed", START_TIMEOUT)
+        self._wait_for_snapshot(
+            client, lambda snapshot: bool(snapshot.claims), "no machine was requested", START_TIMEOUT
+        )
         machine = self._snapshot.claims[0].slot_name
         self._screen.step(f"The pod fits only on the machine {machine}. The operator is powering it on")
         self._wait_for_snapshot(
