@@ -199,9 +199,8 @@ def _pool_health(slots: Sequence[Node], running: Sequence[Node], claims: Sequenc
     if not any(claim.committed and is_failure(claim.phase, claim.status.reason) for claim in claims):
         has_problem = any(map(_has_failed_shutdown, running)) or any(map(_has_broken_power_control, slots))
         return GroupHealth.DEGRADED if has_problem else GroupHealth.HEALTHY
-    if any(claim.phase is ClaimPhase.READY for claim in claims if claim.wants_machine):
-        return GroupHealth.DEGRADED
-    return GroupHealth.OFFLINE
+    is_any_ready = any(claim.phase is ClaimPhase.READY for claim in claims if claim.wants_machine)
+    return GroupHealth.DEGRADED if is_any_ready else GroupHealth.OFFLINE
 
 
 def _has_broken_power_control(slot: Node) -> bool:

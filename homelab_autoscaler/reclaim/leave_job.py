@@ -104,8 +104,7 @@ class LeaveJobRunner:
             return _in_progress(f"Job {job.name} is running", requeue_at)
         text = job_cannot_start(job, problem).message
         cannot_start = new_condition(ReclaimCondition.LEFT_CLUSTER, False, events.JOB_CANNOT_START, text)
-        already_reported = any(existing.message == cannot_start.message for existing in reclaim.status.conditions)
-        if not already_reported:
+        if all(existing.message != cannot_start.message for existing in reclaim.status.conditions):
             self._deps.recorder.event(snapshot.slot, "Warning", events.JOB_CANNOT_START, text)
         return LeaveJobResult((cannot_start,), requeue_at)
 
@@ -131,8 +130,7 @@ class LeaveJobRunner:
     def _failure_details(self, job: Job | None) -> str:
         if job is None:
             return ""
-        self._deps.pods.observe(job)
-        problem = self._deps.pods.last_problem(job)
+        problem = self._deps.pods.observe(job).problem
         return f" ({problem})" if problem else ""
 
     def _unsuspend(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, job: Job, attempt: str) -> LeaveJobResult:

@@ -6,8 +6,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import structlog
-
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.install.permissions import (
     CERTIFICATE_SECRETS,
@@ -35,8 +33,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerOptions
     from homelab_autoscaler.runtime import Client, Manager
     from homelab_autoscaler.slot.pod_policy import PodPolicy
-
-log = structlog.get_logger("homelab_autoscaler.manager")
 
 
 @dataclass(frozen=True, slots=True)

@@ -105,8 +105,7 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
     if claim is None or not claim.active:
         return
     copied = for_claim(result.conditions)
-    copied_types = {entry.type for entry in copied}
-    cleared = [entry for entry in cleared_wait_conditions(claim) if entry.type not in copied_types]
+    cleared = [entry for entry in cleared_wait_conditions(claim) if not find_condition(copied, entry.type)]
     with suppress(ConflictError, NotFoundError):  # The claim's watch event triggers another reconcile.
         deps.claim_status.set_conditions(claim, *copied, *cleared)
 

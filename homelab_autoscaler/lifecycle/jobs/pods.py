@@ -231,8 +231,7 @@ class JobPodInspector:
         """Return how a finished Job's power driver exited. None for a script, or if its pod was never seen."""
         if not runs_power_driver(job):
             return None
-        results = [pod.driver_exit for pod in self.observe(job).pods.values()]
-        return next((result for result in results if result is not None), None)
+        return next((pod.driver_exit for pod in self.observe(job).pods.values() if pod.driver_exit), None)
 
     def exited_with(self, job: Job, code: ExitCode) -> bool:
         """Return whether the Job's power driver exited with this code. Call `run_status` first."""
@@ -258,9 +257,8 @@ class JobPodInspector:
         if observation.unfinished_pods:
             return RunStatus.UNDETERMINED
         has_seen_all = len(observation.pods) >= (job.status.failed or 0)
-        if has_seen_all and all(pod.status_is_final for pod in observation.pods.values()):
-            return RunStatus.NEVER_RAN
-        return RunStatus.MAY_HAVE_RUN
+        is_final = has_seen_all and all(pod.status_is_final for pod in observation.pods.values())
+        return RunStatus.NEVER_RAN if is_final else RunStatus.MAY_HAVE_RUN
 
     def _never_had_pod(self, job: Job) -> bool:
         """Return whether the Job never had a pod: it failed without one, or every create was denied."""
@@ -333,8 +331,7 @@ def _has_failed_by_itself(job: Job, pod: Pod) -> bool:
 
 def _has_no_pod_yet(job: Job) -> bool:
     """Return whether the Job is unsuspended and unfinished, and its status shows no pod."""
-    status = job.status
-    has_or_had_pod = status.active or status.succeeded or status.failed
+    has_or_had_pod = job.status.active or job.status.succeeded or job.status.failed
     return not (job.suspended or job.finished or has_or_had_pod)
 
 

@@ -54,10 +54,9 @@ class PowerConditionTracker:
         """If an unfinished probe Job cannot start, record the reason. Return when to check again, or None."""
         problem, check_at = self._pods.check_start_problem(job, snapshot.now)
         if problem:
-            not_started = new_condition(
+            self._conditions[snapshot.key] = new_condition(
                 SlotCondition.POWER, None, "NotQueried", f"Job {job.name} cannot start: {problem}"
             )
-            self._conditions[snapshot.key] = not_started
         return check_at
 
     def record(self, snapshot: SlotSnapshot, job: Job) -> DriverExit | None:

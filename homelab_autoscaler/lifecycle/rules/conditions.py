@@ -30,12 +30,9 @@ if TYPE_CHECKING:
 CIRCUIT_BUSY: Final = "CircuitBusy"
 NO_ANSWER: Final = "NoAnswer"
 STILL_REQUESTED: Final = "StillRequested"
-_CLAIM_CONDITION_TYPES: Final = {
-    SlotCondition.JOB_FAILED.value: ClaimCondition.JOB_FAILED.value,
-    SlotCondition.LOCKED.value: ClaimCondition.LOCKED.value,
-    SlotCondition.STARTUP_PAUSED.value: ClaimCondition.STARTUP_PAUSED.value,
-    SlotCondition.WAITING.value: ClaimCondition.WAITING.value,
-}
+_ALSO_ON_CLAIM: Final = frozenset(
+    {ClaimCondition.JOB_FAILED, ClaimCondition.LOCKED, ClaimCondition.STARTUP_PAUSED, ClaimCondition.WAITING}
+)
 
 
 def waiting(reason: str, message: str) -> Condition:
@@ -120,12 +117,8 @@ def unanswered_wake(slot: Node, claim: NodeClaim | None) -> str:
 
 
 def for_claim(slot_conditions: Iterable[Condition]) -> list[Condition]:
-    """Return the slot conditions that are also shown on the claim, converted to claim condition types."""
-    return [
-        entry.model_copy(update={"type": _CLAIM_CONDITION_TYPES[entry.type]})
-        for entry in slot_conditions
-        if entry.type in _CLAIM_CONDITION_TYPES
-    ]
+    """Return the slot conditions that are also shown on the claim, where they have the same types."""
+    return [entry for entry in slot_conditions if entry.type in _ALSO_ON_CLAIM]
 
 
 def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:

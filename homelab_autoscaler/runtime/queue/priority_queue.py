@@ -127,10 +127,6 @@ class PriorityQueue(Generic[K]):
             if not self._shutting_down:
                 self._merge(key, priority or 0, delay)
 
-    def add_after(self, key: K, seconds: float, *, priority: int | None = None) -> None:
-        """Add a key after a delay."""
-        self.add(key, priority=priority, after=seconds)
-
     def add_rate_limited(self, key: K, *, priority: int | None = None) -> None:
         """Count a failure and add the key after the rate limiter's delay."""
         self.add(key, priority=priority, rate_limited=True)

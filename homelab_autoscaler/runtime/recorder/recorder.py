@@ -161,29 +161,12 @@ class EventRecorder:
         """Write events until `stop` is set. Events that are still queued then get one attempt each."""
         unsubscribe = stop.on_set(self._wake)
         try:
-            while True:
-                event = self._take_next_event(stop)
-                if event is None:
-                    return
+            while (event := self._take_next_event(stop)) is not None:
                 self._write(event, stop)
-                with self._condition:
-                    self._busy = False
-                    self._condition.notify_all()
         finally:
             unsubscribe()
             with self._condition:
                 self._closed = True
-
-    def wait_until_written(self, timeout: float) -> bool:
-        """Wait until all queued events have been processed. Return False after `timeout` seconds."""
-        deadline = self._clock.monotonic() + timeout
-        with self._condition:
-            while self._queue or self._busy:
-                remaining = deadline - self._clock.monotonic()
-                if remaining <= 0:
-                    return False
-                self._clock.wait(self._condition, remaining)
-            return True
 
     def _take_next_event(self, stop: StopSignal) -> RecordedEvent | None:
         """Wait for an event and remove it from the queue. Return None once the queue is empty and `stop` is set."""
@@ -192,7 +175,6 @@ class EventRecorder:
                 if stop.is_set():
                     return None
                 self._clock.wait(self._condition, None)
-            self._busy = True
             return self._queue.popleft()
 
     def _write(self, event: RecordedEvent, stop: StopSignal) -> None:

@@ -236,7 +236,7 @@ def test_each_object_is_written_once(config, client, namespace, manager_for):
     for name in names:
         client.create(job(name, namespace))
     eventually(lambda: all("marked" in j.metadata.labels for j in client.list(Job, namespace).items))
-    eventually(lambda: running.manager.recorder.wait_until_written(5))
+    assert running.end() is None  # The recorder first writes its queued events.
     events = [e for e in client.list(CoreEvent, namespace).items if e.reason == "Marked"]
     assert sorted(e.involved_object.name for e in events) == sorted(names)
     assert {e.count for e in events} == {1}

@@ -61,13 +61,13 @@ def test_key_with_raised_priority_goes_to_the_end_of_that_priority(queue):
 
 def test_delayed_add_does_not_delay_a_ready_key(queue):
     queue.add("a")
-    queue.add_after("a", 60)
+    queue.add("a", after=60)
     assert drain(queue) == ["a"]
     assert queue.delayed() == {}
 
 
 def test_immediate_add_cancels_a_pending_delay(queue, clock):
-    queue.add_after("a", 60)
+    queue.add("a", after=60)
     queue.add("a")
     assert drain(queue) == ["a"]
     clock.step(61)
@@ -75,9 +75,9 @@ def test_immediate_add_cancels_a_pending_delay(queue, clock):
 
 
 def test_earliest_of_several_delays_wins(queue, clock):
-    queue.add_after("a", 60)
-    queue.add_after("a", 10)
-    queue.add_after("a", 30)
+    queue.add("a", after=60)
+    queue.add("a", after=10)
+    queue.add("a", after=30)
     clock.step(10)
     assert drain(queue) == ["a"]
     clock.step(100)
@@ -85,7 +85,7 @@ def test_earliest_of_several_delays_wins(queue, clock):
 
 
 def test_expired_delay_is_queued_behind_ready_keys(queue, clock):
-    queue.add_after("early", 1)
+    queue.add("early", after=1)
     queue.add("a")
     clock.step(2)
     queue.add("b")
@@ -114,7 +114,7 @@ def test_key_in_progress_is_not_given_to_another_worker(queue):
 def test_delay_that_expires_during_processing_waits_for_done(queue, clock):
     queue.add("a")
     queue.get()
-    queue.add_after("a", 5)
+    queue.add("a", after=5)
     clock.step(5)
     queue.add("b")
     assert queue.get()[0] == "b"
@@ -151,7 +151,7 @@ def test_shutdown_wakes_all_waiting_workers(queue, clock):
             ended.append(1)
 
     threads = [threading.Thread(target=work) for _ in range(4)]
-    queue.add_after("later", 100)
+    queue.add("later", after=100)
     for thread in threads:
         thread.start()
     clock.wait_for_waiters()
@@ -166,8 +166,8 @@ def test_waiting_worker_gets_a_delayed_key_on_time(queue, clock):
     threads = [threading.Thread(target=lambda: got.append(queue.get()[0])) for _ in range(2)]
     for thread in threads:
         thread.start()
-    queue.add_after("slow", 30)
-    queue.add_after("fast", 5)
+    queue.add("slow", after=30)
+    queue.add("fast", after=5)
     eventually(lambda: clock.next_deadline() == 5)
     clock.step(5)
     eventually(lambda: got == ["fast"])
@@ -196,7 +196,7 @@ def test_queue_exports_depth_counts_and_durations(clock):
     clock.step(1)
     assert (value("unfinished_work_seconds"), value("longest_running_processor_seconds")) == (4, 3)
     queue.done("a")
-    queue.add_after("a", 1)
+    queue.add("a", after=1)
     assert (value("adds_total"), value("retries_total")) == (3, 1)
     assert (value("queue_duration_seconds_sum"), value("work_duration_seconds_sum")) == (6, 3)
     assert (value("depth", priority="0"), value("depth", priority="4")) == (0, 0)

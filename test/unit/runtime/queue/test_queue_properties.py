@@ -70,7 +70,7 @@ class PriorityQueueModel(RuleBasedStateMachine):
 
     @rule(key=KEYS, delay=DELAYS)
     def add_after(self, key, delay):
-        self.queue.add_after(key, delay)
+        self.queue.add(key, after=delay)
         self._enqueue(key, 0, delay)
 
     @rule(key=KEYS)
@@ -169,7 +169,7 @@ class ConcurrentQueue(RuleBasedStateMachine):
             if action == "add":
                 queue.add(key)
             elif action == "after":
-                queue.add_after(key, 0.001)
+                queue.add(key, after=0.001)
             else:
                 queue.add_rate_limited(key)
                 queue.forget(key)
