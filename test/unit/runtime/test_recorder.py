@@ -56,6 +56,19 @@ class Harness:
         self.recorder = EventRecorder(self.sink, self.clock, on_dropped=self.dropped.append, **options)
         self.stop = StopSignal()
         self.thread = threading.Thread(target=self.recorder.run, args=(self.stop,))
+        self.is_writing = False
+        self._take, self.recorder._take_next_event = self.recorder._take_next_event, self._take_and_track
+
+    def _take_and_track(self, stop):
+        with self.recorder._condition:
+            self.is_writing = False
+            event = self._take(stop)
+            self.is_writing = event is not None
+            return event
+
+    def _is_idle(self):
+        with self.recorder._condition:
+            return not (self.recorder._queue or self.is_writing)
 
     def start(self):
         self.thread.start()
@@ -65,7 +78,7 @@ class Harness:
         self.recorder.event(obj, type_, reason, message)
 
     def settled(self):
-        eventually(lambda: not self.recorder._queue and not self.recorder._busy)
+        eventually(self._is_idle)
 
     def end(self):
         self.stop.set()
