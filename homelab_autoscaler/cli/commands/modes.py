@@ -275,7 +275,7 @@ def _named_actor(cluster: Cluster) -> Actor:
 
 def _settled_goal(slot: Node, changed_at: datetime) -> Goal:
     """Return the goal that the operator has seen *auto*, and the machine is off or stays on for another reason."""
-    reason = why_stays_on(slot, by_user=False)
+    reason = "it is reclaimed" if slot.status.phase is SlotPhase.RECLAIMED else why_stays_on(slot, by_user=False)
 
     def is_reached(machine: MachineObjects) -> bool:
         claim, record = machine.claim, StoredRequests.read(machine.slot)

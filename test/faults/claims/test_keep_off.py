@@ -128,7 +128,7 @@ def test_unreadable_value_blocks_boots_until_it_is_removed(cluster, request_mach
     request_machine(cluster)
     cluster.run(3000)
     assert (cluster.commands(), cluster.slot().status.last_claim) == ([], None)
-    undo(cluster)
+    cluster.annotate(cluster.slot(), {StoredRequests.annotation: None})
     wait_until_ready(cluster)
 
 

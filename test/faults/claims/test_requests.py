@@ -252,7 +252,7 @@ class TestUserSetting:
         assert "Before" not in run_cli(cluster, "on m --for 1h")
         assert "until you change its mode. Before, it was set to on by" in run_cli(cluster, f"on m {flags}")
         assert stored(cluster).on.until is None
-        assert "Before, it was set to on by a user until further notice" in run_cli(cluster, "off m")
+        assert "Before, it was set to on by system:admin until further notice" in run_cli(cluster, "off m")
         assert stored(cluster).on is None
         assert "Before, it was set to off by" in run_cli(cluster, f"on m {flags}")
         assert stored(cluster).off is None
@@ -563,7 +563,7 @@ class TestRequestsThatDoNotWake:
         wait_until_ready(cluster)
         assert (sources(cluster), job_commands(cluster)) == (before, [])
 
-    @pytest.mark.parametrize("end", ["power cut", "keep-off", "unclaim"])
+    @pytest.mark.parametrize("end", ["power cut", "off", "auto"])
     def test_hung_machine_is_powered_off_only_when_it_is_no_longer_wanted(self, cluster, untested, end):
         add_running_machine(cluster, untested=untested, **POWER_CUT_POOL)
         cluster.set_behaviour("m", kubelet_hung=True)
@@ -625,12 +625,12 @@ class TestRequestsThatDoNotWake:
         cluster.run(120)
         assert (sources(cluster), job_commands(cluster)) == (before, [])
 
-    def test_request_takes_the_drain_of_an_undone_keep_off_back(self, cluster, untested):
+    def test_request_takes_the_drain_back_when_off_ends(self, cluster, untested):
         add_running_machine(cluster, untested=untested)
         block_drain(cluster)
         run_cli(cluster, "off m")
         cluster.until("the drain has begun", lambda: cluster.node().spec.unschedulable)
-        run_cli(cluster, "auto m")
+        run_cli(cluster, "auto --pool pool")  # By name, the command would also end this request.
         wait_until_ready(cluster)
         assert job_commands(cluster) == []
 

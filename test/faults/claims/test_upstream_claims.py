@@ -22,7 +22,7 @@ def test_manual_claim_with_increase_size_boots_and_can_be_scaled_down(cluster):
     create(cluster, slotRef=reference, requestedAt=None, deadlineAt=None, maxNodeProvisionTime="0s")
     cluster.until("ready", lambda: cluster.slot().status.display_status == "On")
     (row,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
-    assert row.reason == "0 pods; requested by a user (alex), until it is scaled down"
+    assert row.reason == "requested by a user (alex), until it is scaled down"
 
     _, scaler = cluster.provider()
     scaler.delete("pool", [NodeRef("node-m")])

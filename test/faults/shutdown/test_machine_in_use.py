@@ -491,7 +491,7 @@ def test_views_and_metrics_show_the_reason(cluster, use, cause):
     wait_for_reason(cluster)
     (machine,) = group_by_slot(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock))
     explanation = explain_slot(machine.slot_snapshot(cluster.settings), cluster.settings, CommandBuilder())
-    assert explanation.summary.endswith(f"In use: {RSYNC}.")
+    assert explanation.summary.startswith(f"m is On: in use: {RSYNC}")
     assert "off m --force" in str(explanation.actions)
     assert list(MetricsProbe(cluster)["slot_in_use_since_timestamp_seconds"]) == ["pool m InUse"]
 

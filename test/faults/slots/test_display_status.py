@@ -11,6 +11,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.views.slot_summary import reported_reason
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 CONTROL_PLANE_LABEL = {"node-role.kubernetes.io/control-plane": ""}
@@ -77,7 +78,7 @@ def test_blocked_shutdown_shows_its_reason_and_causes_no_more_writes(cluster, bl
     writes = len(operator_writes_to(cluster, Node, "m"))
     cluster.run(240)
     assert statuses(cluster)[-1] == status
-    assert reason in cluster.condition(cluster.slot(), "Ready").message
+    assert reason in reported_reason(cluster.slot())
     assert len(operator_writes_to(cluster, Node, "m")) == writes
 
 

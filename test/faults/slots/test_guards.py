@@ -699,12 +699,12 @@ def test_new_guard_is_shown_in_conditions_explain_and_web_ui(cluster, operation,
     monkeypatch.setenv("COLUMNS", "200")
     monkeypatch.setattr(cli_explain, "open_cluster", lambda *_: nullcontext(Cluster(cluster.client, cluster.clock)))
     cli_explain.explain(["m"])
-    assert "The UPS is on battery." in capsys.readouterr().out
+    assert "the UPS is on battery" in capsys.readouterr().out
 
     pool = replace(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock), unread=frozenset())
     reader = MachineDetailReader(cluster.client, cluster.clock, cluster.settings, ScheduleStateCache(), ())
     explanation = reader.read(find_machine(pool, NAMESPACE, "m"), pool).explanation
-    assert "The UPS is on battery." in explanation.summary
+    assert "the UPS is on battery" in explanation.summary
 
 
 @pytest.mark.exhaustive

@@ -112,12 +112,12 @@ def test_ready_message_names_the_requester_or_the_wait(cluster):
     assert message() == "not requested"
     claim = cluster.claim_and_wait_until_ready()
     cluster.run(1)
-    assert message() == "requested by Cluster Autoscaler"
+    assert message() == "requested by Cluster Autoscaler, until it is scaled down"
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-05T09:00:00Z"})
     cluster.run(1)
     cluster.client.delete(NodeClaim, claim.name, claim.namespace)
     cluster.run(5)
-    assert message() == cluster.condition(cluster.slot(), "Waiting").message
+    assert message() == "pool pool is frozen until 2026-03-05T09:00:00Z"
 
 
 @pytest.mark.exhaustive

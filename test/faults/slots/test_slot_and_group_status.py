@@ -74,7 +74,7 @@ def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, ac
         trigger_reconcile(cluster)
         cluster.run(5)
         assert (cluster.slot().status.phase, cluster.slot().status.power_state) == (actual_phase, power)
-        assert cluster.slot().status.display_status == actual_phase.title()
+        assert cluster.slot().status.display_status == {"ready": "On", "off": "Off"}[actual_phase]
         assert not cluster.condition(cluster.slot(), "InvalidSlot")
         assert not cluster.condition(cluster.slot(), "Exhausted")
     cluster.run(120)
