@@ -26,7 +26,6 @@ from homelab_autoscaler.phase import (
     matching_rule,
     next_event,
 )
-from homelab_autoscaler.slot.freeze import FreezeCause
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -130,10 +129,8 @@ def _describe_waits(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> 
         waits += [delay.message for delay in status.power_off_delays]
     elif freeze and all(entry.overruled_by for entry in status.requests):
         waits.append(freeze.message)  # A frozen pool does not release its claims.
-    if freeze and freeze.cause is FreezeCause.FROZEN and freeze.until:  # The pool shows the details only once.
-        short = f"pool {snapshot.slot.group} is frozen until {format_time(freeze.until)}"
-        return [short if wait == freeze.message else wait for wait in waits]
-    return waits
+    # Every machine of a frozen pool would repeat how to end the freeze.
+    return [freeze.message if freeze and wait.startswith(freeze.message) else wait for wait in waits]
 
 
 def _why_unusable(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> str:

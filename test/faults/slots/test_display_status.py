@@ -65,7 +65,7 @@ def test_autoscaler_scale_down_shows_stopping_and_never_starting(cluster, cordon
     ("block", "status", "reason"),
     [
         (lambda cluster: freeze(cluster, 7200), "On", "is frozen until"),
-        (lambda cluster: add_foreign_lock(cluster, "scale-up", 600), "On", "lock"),
+        (lambda cluster: add_foreign_lock(cluster, "scale-up", 600), "On", "busy with another operation"),
         (lambda cluster: patch_node(cluster, {"metadata": {"labels": CONTROL_PLANE_LABEL}}), "Problem", "control"),
     ],
     ids=["freeze", "lock", "control-plane"],

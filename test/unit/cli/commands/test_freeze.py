@@ -50,5 +50,5 @@ def test_status_and_explain_show_freeze_end_and_reason(make, settings, make_pool
 
 def test_row_of_a_waiting_machine_shows_only_the_end_of_the_freeze(make, settings, make_pool):
     snapshot = make.snapshot(make.claim(phase="pending", attempt=1), group=make_pool(until=60), at=10)
-    display = describe_status(snapshot, [waiting("Frozen", snapshot.freeze.message)], settings)
-    assert display == ("Off", "pool pool is frozen until 2026-03-04T09:39:15Z")
+    display = describe_status(snapshot, [waiting("Frozen", f"{snapshot.freeze.message}. More sentences")], settings)
+    assert display == ("Off", "pool pool is frozen until 2026-03-04T09:39:15Z: router")
