@@ -57,13 +57,11 @@ class Outcome:
         messages: One line for each change, or one that says that no change was needed.
         warnings: Reasons why the change may not have the effect that the user expects.
         written: The slot after a change of its requests, the ScheduledMachine after a schedule action, or None.
-        summary: The result without the names of API objects, for the web UI. Empty if `messages` has no such names.
     """
 
     messages: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     written: KubeObject | None = None
-    summary: str = ""
 
     def warn(self, message: str) -> None:
         """Add a warning, unless the message is empty."""

@@ -43,6 +43,8 @@ class Document(JsonView):
     """Whether the responding replica is the leader. Null if the `dashboard` command responds."""
     stale: bool
     """True if the connection to the API server failed recently, so the data may be out of date."""
+    operator_running: bool
+    """False if the operator is known to have stopped, so that no machine is powered on or off."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -192,7 +194,12 @@ class JsonApi:
 
     def _common_fields(self, at: datetime) -> dict[str, Any]:
         status = self._source.data_status()
-        return {"at": at.replace(microsecond=0), "leading": status.leading, "stale": bool(status.stale)}
+        return {
+            "at": at.replace(microsecond=0),
+            "leading": status.leading,
+            "stale": bool(status.stale),
+            "operator_running": not status.operator_stopped,
+        }
 
     def _listing_fields(self, at: datetime) -> dict[str, Any]:
         events = self._source.events

@@ -54,7 +54,7 @@ _RENDER_PAUSE_FACTOR: Final = 20
 _MAX_RENDER_INTERVAL: Final = 1.0
 _MAX_CHANGED_FRAGMENTS: Final = 100
 """If more fragments than this change, clients reload the page. The page is compressed, and the event stream is not."""
-_IDLE_REFRESH_INTERVAL: Final = 15.0
+_IDLE_REFRESH_INTERVAL: Final = 10.0
 """Seconds between refreshes while no object changes. The time and the leader can change without an event."""
 _EVENTS_SHOWN: Final = 12
 _CACHED_OVERVIEWS: Final = 8

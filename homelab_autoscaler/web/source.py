@@ -4,7 +4,12 @@ from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
+
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.deadline import time_limit
+from homelab_autoscaler.runtime.errors import DeadlineExceededError
+from homelab_autoscaler.views.operator import why_operator_stopped
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -14,6 +19,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.recorder import EventRecorder
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.web.events import RecentEvent
+
+_OPERATOR_CHECK_INTERVAL: Final = 5.0
+"""Seconds for which all users share one reading of the leader Lease. RBAC lets them list it, but not watch it."""
+_OPERATOR_CHECK_TIME_LIMIT: Final = 2.0
 
 
 class EventHistory(Protocol):
@@ -38,11 +47,19 @@ class DataStatus:
         leading: Whether this replica is the leader. None in the `dashboard` command.
         left_out: Resources that could not be listed.
         stale: Resources whose last list or watch failed, so that their data may be out of date.
+        operator_stopped: The warning that the operator is not running, or "".
     """
 
     leading: bool | None
     left_out: tuple[str, ...]
     stale: tuple[str, ...]
+    operator_stopped: str
+
+
+@dataclass(slots=True)
+class _OperatorCheck:
+    warning: str = ""
+    expires_at: float = float("-inf")
 
 
 @dataclass(frozen=True)
@@ -66,13 +83,22 @@ class DataSource:
     left_out: tuple[str, ...] = ()
     recorder: EventRecorder | None = None
     _listeners: list[Callable[[], None]] = field(default_factory=list, init=False)
+    _operator: _OperatorCheck = field(default_factory=_OperatorCheck, init=False)
 
     def __post_init__(self) -> None:
         self.cache.add_error_observer(lambda _kind, _error: self.notify_listeners())
 
     def data_status(self) -> DataStatus:
-        """Return how complete and how current the data is."""
-        return DataStatus(self.is_leader(), self.left_out, tuple(self.cache.stale()))
+        """Return how complete and how current the data is. This can wait for the API server."""
+        leading, check, now = self.is_leader(), self._operator, self.clock.monotonic()
+        if not leading and now >= check.expires_at:
+            check.expires_at = now + _OPERATOR_CHECK_INTERVAL  # Other threads use the last answer meanwhile.
+            with (
+                contextlib.suppress(ApiError, DeadlineExceededError),
+                time_limit(self.clock, _OPERATOR_CHECK_TIME_LIMIT),
+            ):
+                check.warning = why_operator_stopped(self.client, self.clock)
+        return DataStatus(leading, self.left_out, tuple(self.cache.stale()), "" if leading else check.warning)
 
     def notify_listeners(self) -> None:
         """Notify the listeners of a change that no informer reports, such as a new event or a failed watch."""

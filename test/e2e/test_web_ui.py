@@ -17,15 +17,15 @@ def test_leader_and_standby_on_one_host_both_show_startup(lab, wait_until):
     wait_until(lambda: read_url(f"{leader}/api/v1/summary")["leading"])
     standby = origin(lab.children.start("standby", lab.manager_arguments("--lease-duration=1h")))
     with open_url(f"{standby}/dashboard/stream") as stream:
-        lab.cli("claim", "rack-1")
-        assert any(b"status Ready" in line for line in stream)
+        lab.cli("on", "rack-1")
+        assert any(b"status On" in line for line in stream)
     assert "not the leader" in read_url(standby)
-    counted = {"on": 1, "claimed": 1, "free": 2, "leading": False}
+    counted = {"on": 1, "claimed": 1, "free": 2, "leading": False, "operatorRunning": True}
     wait_until(lambda: read_url(f"{standby}/api/v1/summary").items() >= counted.items())
 
     def leader_shows_finished_startup():
         found = read_url(f"{leader}/api/v1/machines/default/rack-1")
-        return found if found["machine"]["status"] == "Ready" and found["jobs"][0]["message"] else None
+        return found if found["machine"]["status"] == "On" and found["jobs"][0]["message"] else None
 
     machine = wait_until(leader_shows_finished_startup)
     assert machine["machine"]["message"] == "requested by a user, until it is released"

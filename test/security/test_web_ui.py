@@ -151,12 +151,12 @@ def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_nam
     request.addfinalizer(lambda: pool.client.patch(Group, "pool", POOLS_NAMESPACE, unfreeze))
     act(site, admin, api("pools", "pool", "freeze"), {"for": "1h"})
     assert admin.username in pool.client.get(Group, "pool", POOLS_NAMESPACE).metadata.annotations[Freeze.annotation]
-    act(site, admin, api("machines", machine, "claim"), {"for": "1h"})
-    act(site, admin, api("machines", machine, "claim"), {"for": "2h"})
+    act(site, admin, api("machines", machine, "on"), {"for": "1h"})
+    act(site, admin, api("machines", machine, "on"), {"for": "2h"})
     assert StoredRequests.read(pool.slot(machine)).on.by == admin.username
-    act(site, admin, api("machines", machine, "release"))
-    act(site, admin, api("machines", machine, "keep-off"), {"for": "1h"})
-    act(site, admin, api("machines", machine, "undo-keep-off"))
+    act(site, admin, api("machines", machine, "auto"))
+    act(site, admin, api("machines", machine, "off"), {"for": "1h"})
+    act(site, admin, api("machines", machine, "auto"))
     act(site, admin, api("schedules", machine, "extend"), {"for": "1h"})
     act(site, admin, api("schedules", machine, "skip"))
     act(site, admin, api("machines", machine, "reclaim"))
@@ -180,14 +180,14 @@ def test_users_cannot_exceed_their_roles(site):
     viewer, operator = site.sign_in("vic", "viewer"), site.sign_in("otto", "operator")
     owner = site.sign_in("olga", "viewer", rules=OWNS_DESK)
     assert other in viewer.page().text
-    assert f"{other}/claim" not in viewer.page().text
-    assert f"{other}/claim" in operator.page().text
+    assert f"{other}/on?" not in viewer.page().text
+    assert f"{other}/on?" in operator.page().text
     for browser, path, body in (
-        (viewer, api("machines", other, "claim"), {}),
+        (viewer, api("machines", other, "on"), {}),
         (viewer, api("machines", desk, "reclaim"), {}),
         (viewer, api("pools", "pool", "freeze"), {"for": "1h"}),
         (operator, api("schedules", desk, "extend"), {"for": "1h"}),
-        (operator, api("machines", desk, "keep-off"), {"for": "1h"}),
+        (operator, api("machines", desk, "off"), {"for": "1h"}),
         (owner, api("machines", other, "reclaim"), {}),
     ):
         response = browser.post_json(path, body)
@@ -206,7 +206,7 @@ def test_users_cannot_exceed_their_roles(site):
 def menu_entries(browser, machine):
     """Return the last entry of each action in a machine's menu, as (`formaction` or `href`, URL) by action."""
     page = browser.page(f"/dashboard/machines/{POOLS_NAMESPACE}/{machine}").text
-    menu = re.search(r'id="menu/machine">(</div>|.*?</details>)', page, re.DOTALL)[1]
+    menu = re.search(r'id="menu/machine">(.*?)</header>', page, re.DOTALL)[1]
     entries = re.findall(r'(formaction|href)="([^"?]+/([\w-]+)[^"]*)"', menu)
     return {action: (kind, unescape(url)) for kind, url, action in entries}
 
@@ -226,18 +226,12 @@ def press(browser, kind, url):
 @pytest.mark.parametrize(
     ("state", "offered"),
     [
-        ("off", {"operator": "claim", "owner": "reclaim", "admin": "claim keep-off"}),
-        ("claimed", {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off"}),
-        ("closed", {"operator": "claim", "owner": "reclaim", "admin": "claim keep-off extend"}),
-        (
-            "outside",
-            {"operator": "claim release", "owner": "reclaim", "admin": "claim release keep-off extend"},
-        ),
-        (
-            "extended",
-            {"operator": "claim", "owner": "reclaim", "admin": "claim keep-off extend skip follow"},
-        ),
-        ("reclaimed", {"operator": "", "owner": "return", "admin": "keep-off"}),
+        ("auto", {"operator": "on auto", "owner": "reclaim", "admin": "on off auto"}),
+        ("on", {"operator": "on auto", "owner": "reclaim", "admin": "on off auto"}),
+        ("off", {"operator": "", "owner": "reclaim", "admin": "on off auto"}),
+        ("closed", {"operator": "on auto", "owner": "reclaim", "admin": "on off auto extend"}),
+        ("extended", {"operator": "on auto", "owner": "reclaim", "admin": "on off auto extend skip follow"}),
+        ("reclaimed", {"operator": "auto", "owner": "return", "admin": "off auto"}),
     ],
 )
 def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
@@ -245,9 +239,9 @@ def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
     numbers = itertools.count()
 
     def new_machine():
-        machine = site.add_machine(f"{state}-{next(numbers)}", scheduled=state not in {"off", "claimed"})
-        if state in {"claimed", "outside"}:
-            act(site, helper, api("machines", machine, "claim"), {"for": "2h"})
+        machine = site.add_machine(f"{state}-{next(numbers)}", scheduled=state not in {"auto", "on", "off"})
+        if state in {"on", "off"}:
+            act(site, helper, api("machines", machine, state), {"for": "2h"})
         elif state == "extended":
             act(site, helper, api("schedules", machine, "extend"), {"for": "1h"})
             pool.until("the schedule claims it", lambda: pool.slot(machine).status.display_status != "Off")
@@ -275,7 +269,7 @@ def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
     assert json.loads(neighbour.request("/api/v1/summary").text)["machines"] == 0
     for prefix in ("/dashboard", "/api/v1"):
         assert neighbour.page(f"{prefix}/machines/{POOLS_NAMESPACE}/{machine}").status == 403
-    assert neighbour.post_json(api("machines", machine, "claim")).status == 403
+    assert neighbour.post_json(api("machines", machine, "on")).status == 403
     assert not StoredRequests.read(site.cluster.pool().slot(machine)).on
     act(site, neighbour, api("pools", "neighbour", "freeze", "cellar"), {"for": "1h"})
 
@@ -331,7 +325,7 @@ def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromiu
     machine = site.add_machine(device)
     with open_signed_in(chromium, site, device, PHONE if device == "phone" else DESKTOP) as page:
         # Another port is the same site, so the browser sends the cookies. The attacker even knows the CSRF token.
-        foreign, path = page.context.new_page(), api("machines", machine, "claim")
+        foreign, path = page.context.new_page(), api("machines", machine, "on")
         foreign.goto(f"https://127.0.0.1:{site.proxy.other_port}")
         post = (
             'url => fetch(url, {method: "POST", mode: "no-cors", credentials: "include", body: "{}"}).catch(() => {})'
@@ -344,9 +338,9 @@ def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromiu
         assert not StoredRequests.read(site.cluster.pool().slot(machine)).on
 
         row = page.locator(f'[id="row/{POOLS_NAMESPACE}/{machine}"]')
-        row.locator("summary").click()
-        row.get_by_role("button", name="1h").click()
-        expect(row.locator(".status")).to_have_text("Ready")
+        row.locator(".modes summary").click()
+        row.get_by_role("button", name="1 hour").click()
+        expect(row.locator(".status")).to_have_text("On")
         assert site.cluster.commands(machine) == ["on"]
         if site.mode == "token":
             page.get_by_role("button", name="Sign out").click()
@@ -361,7 +355,7 @@ def test_token_from_the_guide_signs_in_and_acts(site):
     token = [site.cluster.kubectl(*line.split()[1:]) for line in commands if "script" in line][-1].stdout
     machine, browser = site.add_machine("guide"), CookieClient(site.proxy.port)
     assert browser.sign_in(token).status == 303
-    act(site, browser, api("machines", machine, "claim"))
+    act(site, browser, api("machines", machine, "on"))
 
 
 @only_in("token")
@@ -394,7 +388,7 @@ def test_forged_proxy_headers_are_rejected(site):
     site.create_user("root", "admin")
     binding = (f"--clusterrole={ROLE('operator')}", "--group=web:family", f"--namespace={POOLS_NAMESPACE}")
     site.cluster.kubectl("create", "rolebinding", "family", *binding)
-    root, path = ("Remote-User", "root"), api("machines", machine, "claim")
+    root, path = ("Remote-User", "root"), api("machines", machine, "on")
     for status, headers in (
         (401, [root]),
         (401, [root, (SECRET_HEADER, PROXY_SECRET[:-1])]),
@@ -425,7 +419,7 @@ def test_forged_proxy_headers_are_rejected(site):
 def test_names_from_the_proxy_do_not_get_the_roles_of_cluster_users(site):
     subjects = ("--group=kubeadm:cluster-admins", "--user=kubernetes-admin", "--group=web:admins")
     site.cluster.kubectl("create", "clusterrolebinding", "admins", "--clusterrole=cluster-admin", *subjects)
-    path = CARELESS + api("machines", site.add_machine("prefixed"), "claim")
+    path = CARELESS + api("machines", site.add_machine("prefixed"), "on")
     act(site, CookieClient(site.proxy.port, {"Remote-Groups": "admins"}, login="guest"), path)  # The remaining risk.
     for login, groups in (("guest", "kubeadm:cluster-admins"), ("kubernetes-admin", "guests")):
         browser = CookieClient(site.proxy.port, {"Remote-Groups": groups}, login=login)

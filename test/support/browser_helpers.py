@@ -57,6 +57,15 @@ def open_tab(window, url, state="Live"):
     return page
 
 
+def sign_in_with_token(window, port, token, state="Live"):
+    page = window.new_page()
+    page.goto(f"http://127.0.0.1:{port}")
+    page.get_by_label("token").fill(token)
+    page.get_by_role("button", name="Use token").click()
+    expect(page.locator("#live")).to_contain_text(state)
+    return page
+
+
 def row(page, name):
     return page.locator(f'[id="row/homelab/{name}"]')
 

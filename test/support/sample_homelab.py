@@ -7,6 +7,7 @@ import contextlib
 import json
 import threading
 import urllib.request
+from dataclasses import replace
 from datetime import UTC, datetime, time, timedelta
 from pathlib import Path
 from zoneinfo import ZoneInfo
@@ -19,10 +20,14 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL, SCRIPT, WAKE_ON_DEMAND
 from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
+from homelab_autoscaler.lifecycle.status.display_status import describe_status
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.requests import On, StoredRequests
+from homelab_autoscaler.views.machine import find_machine
+from homelab_autoscaler.views.snapshot import read_pool_snapshot
 from homelab_autoscaler.web.routes import WebUI
 from homelab_autoscaler.web.server import WebServer
 from homelab_autoscaler.web.standalone import standalone_source
@@ -30,6 +35,7 @@ from homelab_autoscaler.web.standalone import standalone_source
 API_VERSION = "infra.homecluster.dev/v2alpha1"
 SCHEDULE_VERSION = ScheduledMachine.resource.api_version
 ZONE = "Europe/Berlin"
+TARIFF = {"pricePerKWh": "0.32", "currency": "EUR", "timeZone": ZONE}
 INJECTION_PAYLOAD = '"><img src=//evil.example/x onerror=alert(1)></title><script>alert(2)</script>{{7*7}}\n\ndata: x'
 MACHINES = {
     # name: (pool, watts, sessions as (started, released) in hours ago, current phase)
@@ -41,6 +47,7 @@ MACHINES = {
     "desk-1": ("workstations", 60, [(19, 8)], "off"),
     "desk-2": ("workstations", 110, [(19, None)], "reclaimed"),
 }
+STATUSES = {"off": "Off", "booting": "Starting", "ready": "On", "draining": "Stopping", "reclaimed": "Reclaimed"}
 
 
 def hours_ago(now, hours):
@@ -58,12 +65,6 @@ def slot_status(now, sessions, phase, watts):
             transitions += [(end, "draining", "Idle"), (end - 0.05, "off", "")]
     if phase == "reclaimed":
         transitions.append((6, "reclaimed", "EmergencyReclaim"))
-    changes = []  # (hours ago, new display status)
-    for at, to, _ in transitions:
-        if to == "draining":
-            changes += [(at + 0.1, "ScalingDown"), (at, "PoweringOff")]
-        else:
-            changes.append((at, to.capitalize()))
     previous_phases = [None, *(to for _, to, _ in transitions)]
     entries = [
         {"at": hours_ago(now, at), "from": previous_phases[n], "to": to, "reason": reason}
@@ -78,13 +79,22 @@ def slot_status(now, sessions, phase, watts):
     }
     hours_today = (now - datetime.combine(today, time(), ZoneInfo(ZONE))) / timedelta(hours=1)
     on_seconds_today = int(sum(max(0, min(start, hours_today) - end) for start, end in sessions if end) * 3600)
+    closed_seconds_today = int(max(0, hours_today - transitions[-1][0]) * 3600)
+    off_seconds_today = max(0, closed_seconds_today - on_seconds_today)
     days = [{"date": str(today - timedelta(days=days_ago)), **day} for days_ago in range(30, 0, -1)]
-    days.append({"date": str(today), "onSeconds": on_seconds_today, "joules": on_seconds_today * watts})
+    days.append(
+        {
+            "date": str(today),
+            "onSeconds": on_seconds_today,
+            "joules": on_seconds_today * watts,
+            "savedJoules": off_seconds_today * watts,
+        }
+    )
     open_intervals = {"off": {"state": "off", "watts": 0, "savedWatts": watts}, "reclaimed": {"state": "unknown"}}
     return {
-        "displayStatus": phase.capitalize(),
+        "displayStatus": STATUSES[phase],
         "displayStatusSince": entries[-1]["at"],
-        "displayStatusHistory": [{"at": hours_ago(now, at), "to": to} for at, to in changes],
+        "displayStatusHistory": [{"at": hours_ago(now, at), "to": STATUSES[to]} for at, to, _ in transitions],
         "phase": phase,
         "observedGeneration": 1,
         "lastTransitionTime": entries[-1]["at"],
@@ -110,9 +120,11 @@ class SampleHomelab:
         self.plane, self.now = plane, datetime.now(UTC)
         plane.install_crds(Path(__file__).parents[2] / "config" / "crd" / "bases")
         plane.client.create("/api/v1/namespaces", {"metadata": {"name": "homelab"}})
-        tariff = {"pricePerKWh": "0.32", "currency": "EUR", "timeZone": ZONE}
-        for pool, health in (("rack", "degraded"), ("workstations", "healthy")):
-            self.put("Group", pool, {"health": health}, spec={"energy": tariff})
+        self._create_objects()
+
+    def _create_objects(self):
+        for pool in ("rack", "workstations"):
+            self.put("Group", pool, spec={"energy": TARIFF})
         for name, row in MACHINES.items():
             self.slot(name, *row)
         self._create_active_machines()
@@ -140,6 +152,19 @@ class SampleHomelab:
     def request(self, slot, *requests):
         """Report the requests for a machine."""
         self.report("Node", slot, {"requests": [request.to_status().to_json() for request in requests]})
+        self.store_reason(slot)
+
+    def store_reason(self, slot):
+        """Store the reason that the operator would word for the machine's current objects. Return its status."""
+        with connected(str(self.plane.kubeconfig)) as (client, _, clock):
+            machine = find_machine(read_pool_snapshot(client, "homelab", clock), "homelab", slot)
+        status, reason = describe_status(machine.slot_snapshot(Settings()), (), Settings())
+        self.report("Node", slot, {"conditions": [self._condition("Ready", reason)]})
+        return status
+
+    def set_mode(self, slot, **requests):
+        annotations = {StoredRequests.annotation: StoredRequests(**requests).serialize()}
+        self.plane.client.patch(f"{self.path('Node')}/{slot}", {"metadata": {"annotations": annotations}})
 
     def stored(self, slot):
         """Return a slot's stored requests."""
@@ -152,6 +177,7 @@ class SampleHomelab:
         scripts = dict.fromkeys(("startupPodSpec", "shutdownPodSpec"), {"image": "power"})  # noqa: RUF024 - never mutated
         last = {"name": f"{name}-5d21c0e7", "uid": "gone", "phase": "completed", "call": "WakeOnDemand"}
         status = slot_status(self.now, sessions, phase, watts) | {"lastClaim": last | {"requestedAt": self.ago(13)}}
+        status["conditions"] = [self._condition("Ready", "not requested")]
         spec = {"kubernetesNodeName": name, "watts": {"idle": watts, "max": 3 * watts}, **scripts}
         self.put("Node", name, status, labels={names.LABEL_GROUP: pool}, spec=spec)
         if phase in {"ready", "reclaimed"}:
@@ -168,6 +194,17 @@ class SampleHomelab:
             self.remove("Node", "visitor")
 
     @contextlib.contextmanager
+    def stopped_operator(self):
+        """Create a leader Lease that has expired, and delete it afterwards."""
+        version, renewed = "coordination.k8s.io/v1", f"{self.now - timedelta(hours=1):%Y-%m-%dT%H:%M:%S.%fZ}"
+        spec = {"holderIdentity": "manager", "leaseDurationSeconds": 15, "renewTime": renewed}
+        self.put("Lease", LEADER_LEASE, version=version, spec=spec)
+        try:
+            yield
+        finally:
+            self.remove("Lease", LEADER_LEASE, version)
+
+    @contextlib.contextmanager
     def power_cut(self):
         """Put the pool "rack" on battery, and remove its UPS afterwards."""
         path = f"{self.path('Group')}/rack"
@@ -180,14 +217,11 @@ class SampleHomelab:
 
     def set_problem_condition(self, slot, message, kind="NeedsHuman"):
         """Set a condition that reports a problem on a slot."""
-        condition = {
-            "type": kind,
-            "status": "True",
-            "reason": kind,
-            "message": message,
-            "lastTransitionTime": self.ago(0.1),
-        }
-        self.report("Node", slot, {"conditions": [condition]})
+        conditions = [self._condition(kind, message), self._condition("Ready", message)]
+        self.report("Node", slot, {"displayStatus": "Problem", "conditions": conditions})
+
+    def _condition(self, kind, message):
+        return {"type": kind, "status": "True", "reason": kind, "message": message, "lastTransitionTime": self.ago(0.1)}
 
     def event(self, name, kind, about, reason, message, hours=0.0):
         involved = {"apiVersion": API_VERSION, "kind": kind, "name": about, "namespace": "homelab"}
@@ -208,8 +242,7 @@ class SampleHomelab:
         self.request("rack-1", MachineRequest(WAKE_ON_DEMAND, "pod ai/ollama-0"))
         self.request("rack-2", MachineRequest(MANUAL, on.by, on.until), MachineRequest(SCRIPT, "backup"))
         self.request("rack-3", MachineRequest(AUTOSCALER))
-        annotations = {StoredRequests.annotation: StoredRequests(on=on).serialize()}
-        self.plane.client.patch(f"{self.path('Node')}/rack-2", {"metadata": {"annotations": annotations}})
+        self.set_mode("rack-2", on=on)
         pod = {"containers": [{"name": "power", "image": "power"}], "restartPolicy": "Never"}
         interim_types = ["SuccessCriteriaMet"] if self.plane.minor > 30 else []
         job_conditions = [{"type": kind, "status": "True"} for kind in (*interim_types, "Complete")]
@@ -243,6 +276,7 @@ class SampleHomelab:
             "requestedAt": self.ago(6),
         }
         self.put("NodeReclaim", "desk-2", {"phase": "Held"}, spec=reclaim_spec)
+        self.report("Node", "desk-2", {"conditions": [self._condition("Ready", "reclaimed by its owner")]})
         opening_hour = (self.now + timedelta(hours=5)).astimezone(ZoneInfo(ZONE)).hour
         schedule = {"daysOfWeek": ["mon-sun"], "hoursOfDay": [str(opening_hour)], "timezone": ZONE}
         spec, version = {"slotRef": {"name": "desk-1"}, "schedule": schedule}, ScheduledMachine.resource.api_version
@@ -250,11 +284,11 @@ class SampleHomelab:
 
 
 @contextlib.contextmanager
-def serve_web_ui(kubeconfig):
-    """Serve the web UI in this process, as the `dashboard` command does. Yields its origin URL."""
+def serve_web_ui(kubeconfig, *, leading=None):
+    """Serve the web UI in this process, as `dashboard` does or, with `leading`, as a replica does. Yields its URL."""
     with connected(str(kubeconfig)) as (client, _, clock):
         source, stop = standalone_source(client, "homelab", clock, Settings()), StopSignal()
-        server = WebServer("127.0.0.1:0", WebUI(source).routes)
+        server = WebServer("127.0.0.1:0", WebUI(replace(source, is_leader=lambda: leading)).routes)
         threads = [threading.Thread(target=runnable.run, args=(stop,)) for runnable in (source.cache, server)]
         for thread in threads:
             thread.start()

@@ -86,8 +86,9 @@ class WebClient:
 
     def menu(self, key, page="/dashboard"):
         """Return the URLs of a menu's entries by their labels. The label of a link ends with an ellipsis."""
-        html = re.search(rf'id="menu/{key}">(</div>|.*?</details>)', self.get(page).text, re.DOTALL)[1]
-        return {label: unescape(url) for url, label in re.findall(r'(?:formaction|href)="([^"]+)">([^<]+)', html)}
+        html = re.search(rf'id="menu/{key}">(.*?)</(td|header|li)>', self.get(page).text, re.DOTALL)[1]
+        entries = re.findall(r'(formaction|href)="([^"]+)"[^>]*>([^<…]+)', html)
+        return {label + ("…" if kind == "href" else ""): unescape(url) for kind, url, label in entries}
 
     def open_form(self, url):
         """Return the text of a form's page, and the URL that the form posts to."""

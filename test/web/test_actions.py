@@ -25,14 +25,15 @@ from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.requests import Off, On, StoredRequests
-from homelab_autoscaler.web.controls.bodies import ClaimBody
+from homelab_autoscaler.views.operator import OPERATOR_STOPPED
+from homelab_autoscaler.web.controls.bodies import ModeBody
 from homelab_autoscaler.web.controls.targets import ScheduleTarget
 from homelab_autoscaler.web.endpoints import openapi
 
 pytestmark = pytest.mark.any_control_plane
 
 ALICE = username("alice")
-POWER_ON = ["1h", "4h", "Until a time…", "Until released"]
+ON = ["1 hour", "4 hours", "Until a time…", "No end"]
 
 
 def get(homelab, kind, name, version="infra.homecluster.dev/v2alpha1"):
@@ -44,6 +45,12 @@ def add_claim(homelab, machine):
     """Create the claim that the operator would create."""
     spec = {"slotRef": {"name": machine}, "request": {"call": "Manual", "group": machine}}
     homelab.put("NodeClaim", machine, {"phase": "ready"}, labels={names.LABEL_NODE: machine}, spec=spec)
+
+
+def make_standalone(homelab, machine, **spec):
+    spec |= {"kubernetesNodeName": None, "probe": {"tcpSocket": {"host": "nas.lan", "port": 22}}}
+    homelab.plane.client.patch(f"{homelab.path('Node')}/{machine}", {"spec": spec})
+    homelab.report("Node", machine, {"phase": "draining", "displayStatus": "On", "probe": {"state": "Ready"}})
 
 
 def hours_until(timestamp):
@@ -79,17 +86,10 @@ def add_pod(homelab, machine):
 @pytest.mark.parametrize(
     ("key", "labels"),
     [
-        (
-            "machine/homelab/rack-3",
-            [*POWER_ON, "Keep off…", "Reclaim…"],
-        ),  # Cluster Autoscaler has claimed it.
-        (
-            "machine/homelab/rack-2",
-            [*POWER_ON, "Release…", "Keep off…", "Reclaim…"],
-        ),  # A user has claimed it, and a command is running.
-        ("machine/homelab/rack-4", [*POWER_ON, "Keep off…", "Reclaim…"]),
-        ("machine/homelab/desk-1", [*POWER_ON, "Keep off…", "Reclaim…", "Open the schedule…", "Skip the next window…"]),
-        ("machine/homelab/desk-2", ["Keep off…", "Return"]),
+        ("machine/homelab/rack-3", [*ON, "Off…", "Auto", "Reclaim…"]),  # Cluster Autoscaler requests it.
+        ("machine/homelab/rack-2", [*ON, "Off…", "Auto", "Reclaim…"]),  # It is set to on, and a command is running.
+        ("machine/homelab/desk-1", [*ON, "Off…", "Auto", "Reclaim…", "Open the schedule…", "Skip the next window…"]),
+        ("machine/homelab/desk-2", ["Off…", "Auto", "Return"]),
         ("pool/homelab/rack", ["Freeze…"]),
     ],
 )
@@ -100,43 +100,62 @@ def test_menu_has_the_actions_that_fit_the_state(alice, key, labels):
 def test_shed_pool_offers_no_power_on_and_rejects_it(homelab, alice):
     with homelab.power_cut():
         homelab.report("Group", "rack", {"ups": {"state": "Shedding"}})
-        homelab.plane.eventually(lambda: "1h" not in alice.menu("machine/homelab/rack-4"), "no button")
-        response = alice.act("machines/homelab/rack-4/claim")
+        homelab.plane.eventually(lambda: "1 hour" not in alice.menu("machine/homelab/rack-4"), "no button")
+        response = alice.act("machines/homelab/rack-4/on")
     assert (response.status, homelab.stored("rack-4").on) == (409, None)
     assert "power cut" in response.json["error"]
-    wait_for_menu(homelab, alice, "machine/homelab/rack-4", "1h")
+    wait_for_menu(homelab, alice, "machine/homelab/rack-4", "1 hour")
 
 
-def test_buttons_store_the_request_in_the_users_name_and_change_its_end(homelab, alice, machine):
-    key = f"machine/homelab/{machine}"
-    response = alice.submit(alice.menu(key)["1h"])
+def test_on_is_stored_in_the_users_name_and_a_later_button_changes_its_end(homelab, alice, machine):
+    response = alice.submit(alice.menu(f"machine/homelab/{machine}")["1 hour"])
     on = homelab.stored(machine).on
     assert (response.status, on.by, hours_until(format_time(on.until))) == (303, ALICE, 1)
-    assert f"{machine} is claimed until <time" in response.text
-    assert "Release…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
-    assert "is claimed" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
+    assert f"{machine} is set to on until <time" in response.text
+    assert "is set to" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
     page = f"/dashboard/machines/homelab/{machine}"
-    assert "homelab-autoscaler unclaim" not in alice.get(page).text
-    assert alice.submit(alice.menu("machine", page)["4h"]).headers["Location"].startswith(page)
+    assert "homelab-autoscaler auto" not in alice.get(page).text
+    assert alice.submit(alice.menu("machine", page)["4 hours"]).headers["Location"].startswith(page)
     assert hours_until(format_time(homelab.stored(machine).on.until)) == 4
-    alice.submit(alice.menu("machine", page)["Until released"])
+    alice.submit(alice.menu("machine", page)["No end"])
     assert homelab.stored(machine).on == On(by=ALICE)
 
 
-def test_keep_off_lasts_until_a_time_or_until_it_is_undone(homelab, alice, machine):
+def test_off_lasts_until_a_time_for_a_duration_or_until_the_mode_changes(homelab, alice, machine):
     key, end = f"machine/homelab/{machine}", (datetime.now(UTC) + timedelta(hours=3)).replace(microsecond=0)
-    alice.submit(alice.open_form(alice.menu(key)["Keep off…"])[1], until=format_time(end))
+
+    def set_off(**button):
+        return alice.submit(alice.open_form(alice.menu(key)["Off…"])[1], until=format_time(end), **button).text
+
+    set_off()
     assert homelab.stored(machine).off == Off(end, ALICE, set_at=ANY)
-    assert f"kept off by {ALICE} until" in alice.get(f"/dashboard/machines/homelab/{machine}").text
-    alice.submit(alice.open_form(alice.menu(key)["Change the keep-off…"])[1], until=format_time(end), no_end="true")
-    assert alice.act(f"machines/homelab/{machine}/release").status == 409
+    set_off(**{"for": "1h"})
+    assert hours_until(format_time(homelab.stored(machine).off.until)) == 1
+    assert f"othing will wake {machine}" in set_off(no_end="true")
     assert homelab.stored(machine).off == Off(by=ALICE, set_at=ANY)
-    alice.submit(alice.menu(key)["Undo the keep-off"])
+    alice.submit(alice.menu(key)["Auto"])
     assert homelab.stored(machine) == StoredRequests()
-    alice.act(f"machines/homelab/{machine}/keep-off")
-    menu = wait_for_menu(homelab, alice, key, "Undo the keep-off")
-    assert "Before, it was kept off" in alice.submit(menu["Until released"]).text
+    set_off()
+    assert "Before, it was set to off" in alice.submit(alice.menu(key)["No end"]).text
     assert homelab.stored(machine) == StoredRequests(on=On(by=ALICE))
+
+
+@pytest.mark.parametrize("state", ["adopted", "untested"])
+def test_auto_asks_before_it_ends_the_setup_and_warns_of_an_untested_power_on(homelab, alice, machine, state):
+    make_standalone(homelab, machine)  # It has no pods, which would be another reason to ask.
+    homelab.set_mode(machine, **{state: True})
+    text, url = alice.open_form(wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Auto…")["Auto…"])
+    assert ("Remote power-on has not been tested" in text) == (state == "untested")
+    alice.submit(url)
+    assert homelab.stored(machine) == StoredRequests()
+
+
+def test_action_warns_while_the_operator_is_not_running(homelab, alice, machine, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_INTERVAL", 0)
+    with homelab.stopped_operator():
+        homelab.plane.eventually(lambda: "operator is not running" in alice.get("/dashboard").text, "the banner")
+        assert alice.act(f"machines/homelab/{machine}/on").json["warnings"] == [OPERATOR_STOPPED]
+    assert alice.act(f"machines/homelab/{machine}/auto").json["warnings"] == []
 
 
 def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, alice, machine):
@@ -153,25 +172,25 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
     freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][Freeze.annotation])
     assert (datetime.fromisoformat(freeze["until"]), freeze["reason"]) == (end, f"new switch (by {ALICE})")
     assert f"new switch (by {ALICE})" in alice.get(f"/dashboard/machines/homelab/{machine}").text
-    assert "is frozen until" in alice.act(f"machines/homelab/{machine}/claim").json["warnings"][0]
+    assert "is frozen until" in alice.act(f"machines/homelab/{machine}/on").json["warnings"][0]
     alice.submit(alice.menu(f"pool/homelab/{machine}")["Unfreeze"])
     freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][Freeze.annotation])
     assert hours_until(freeze["until"]) == 0
 
 
-def test_claim_in_a_frozen_pool_warns_whether_it_expires_before_the_freeze_ends(alice, machine):
+def test_on_in_a_frozen_pool_warns_whether_it_expires_before_the_freeze_ends(alice, machine):
     alice.act(f"pools/homelab/{machine}/freeze", {"for": "6h"})
     for body, ending in (
         ({"for": "1h"}, "does not boot at all, and a machine that is on stays on until the freeze ends."),
         ({"for": "7h"}, "counts toward the claim's duration."),
         ({}, "on or off until the freeze ends."),
     ):
-        (warning,) = alice.act(f"machines/homelab/{machine}/claim", body).json["warnings"]
+        (warning,) = alice.act(f"machines/homelab/{machine}/on", body).json["warnings"]
         assert warning.endswith(ending)
 
 
 def test_errors_before_the_handler_are_json_too(homelab, port, alice):
-    path = "/api/v1/machines/homelab/rack-4/claim"
+    path = "/api/v1/machines/homelab/rack-4/on"
     responses = {
         415: alice.request(path, '{"for": "2h"}', "application/x-www-form-urlencoded"),  # As `curl -d` sends it.
         413: alice.request(path, " " * 20_000),
@@ -186,24 +205,24 @@ def test_errors_before_the_handler_are_json_too(homelab, port, alice):
 
 def test_local_times_around_daylight_saving_changes_are_not_guessed_early():
     now, year = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=366)
-    repeated = ClaimBody.parse({"until": "2026-10-25T02:30", "timeZone": ZONE})
+    repeated = ModeBody.parse({"until": "2026-10-25T02:30", "timeZone": ZONE})
     assert repeated.end(now, year) == datetime(2026, 10, 25, 1, 30, tzinfo=UTC)
     with pytest.raises(InvalidInputError, match="skipped by daylight saving time"):
-        ClaimBody.parse({"until": "2026-03-29T02:30", "timeZone": ZONE}).end(now, year)
+        ModeBody.parse({"until": "2026-03-29T02:30", "timeZone": ZONE}).end(now, year)
 
 
-def test_confirmation_lists_the_pods_and_does_not_release_a_later_request(homelab, alice, machine):
+def test_confirmation_lists_the_pods_and_does_not_end_a_later_mode(homelab, alice, machine):
     add_pod(homelab, machine)
     add_claim(homelab, machine)
-    alice.act(f"machines/homelab/{machine}/claim", {"for": "1h"})
-    link = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Power off (release)…")["Power off (release)…"]
+    alice.act(f"machines/homelab/{machine}/on", {"for": "1h"})
+    link = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Auto…")["Auto…"]
     text, stale_url = alice.open_form(link)
     assert f"homelab/on-{machine}" in text
-    assert alice.act(f"machines/homelab/{machine}/claim").status == 200
+    assert alice.act(f"machines/homelab/{machine}/on").status == 200
     for url in (stale_url, link):  # The link has no revision at all.
         assert "has changed since it was shown" in alice.submit(url).text
         assert homelab.stored(machine).on
-    assert f"{machine} is released" in alice.submit(alice.open_form(link)[1]).text
+    assert f"{machine} is set to auto" in alice.submit(alice.open_form(link)[1]).text
     assert homelab.stored(machine).on is None
 
 
@@ -228,15 +247,15 @@ def test_extension_is_not_applied_on_top_of_one_from_another_replica(homelab, al
     assert hours_until(override(homelab, machine).partition("/")[0]) == 4
 
 
-def test_release_promises_no_power_off_while_another_request_counts(homelab, alice, machine):
+def test_auto_lists_no_pods_while_another_request_counts(homelab, alice, machine):
     add_pod(homelab, machine)
     add_claim(homelab, machine)
     homelab.request(machine, MachineRequest(MANUAL), MachineRequest(SCRIPT, "cron"))
-    alice.act(f"machines/homelab/{machine}/claim")
-    preview = alice.preview(f"machines/homelab/{machine}/release").json
-    assert (preview["effect"].endswith("stays on for a command (cron)."), preview["pods"]) == (True, None)
+    alice.act(f"machines/homelab/{machine}/on")
+    preview = alice.preview(f"machines/homelab/{machine}/auto").json
+    assert preview["pods"] is None
     homelab.request(machine, MachineRequest(MANUAL))
-    assert alice.act(f"machines/homelab/{machine}/release", {"revision": preview["revision"]}).status == 409
+    assert alice.act(f"machines/homelab/{machine}/auto", {"revision": preview["revision"]}).status == 409
 
 
 def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, machine):
@@ -250,7 +269,7 @@ def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, mac
     skipped = override(homelab, machine)
     alice.submit(url)
     assert (skipped.endswith("/off"), override(homelab, machine)) == (True, skipped)
-    assert "is skipped until" in alice.get(f"/api/v1/machines/homelab/{machine}").json["machine"]["message"]
+    assert "is skipped until" in alice.get(f"/api/v1/machines/homelab/{machine}").json["explanation"]["next"]
     assert "follows its normal hours again" in alice.submit(alice.menu(key)["Undo the skip"]).text
     assert override(homelab, machine) is None
 
@@ -259,7 +278,7 @@ def test_closed_schedule_allows_power_on_and_undoing_an_extension_asks_first(hom
     add_schedule(homelab, machine, is_open=False)
     key = f"machine/homelab/{machine}"
     menu = wait_for_menu(homelab, alice, key, "Skip the next window…")
-    alice.submit(menu["Until released"])
+    alice.submit(menu["No end"])
     assert homelab.stored(machine).on
     alice.act(f"schedules/homelab/{machine}/extend", {"for": "1h"})
     wait_for_menu(homelab, alice, key, "Undo the extension…")
@@ -279,9 +298,9 @@ def test_undo_button_that_did_not_ask_first_is_rejected_once_it_would_drain_the_
 
 def test_viewer_causes_only_one_warning_event_however_many_actions_they_try(homelab, port, alice, machine):
     viewer = WebClient(port, create_user(homelab.plane, machine, READ))
-    for action in ("claim", "release", "reclaim", "return"):
+    for action in ("on", "off", "reclaim", "return"):
         assert viewer.act(f"machines/homelab/{machine}/{action}").status == 403
-    alice.act(f"machines/homelab/{machine}/claim")
+    alice.act(f"machines/homelab/{machine}/on")
 
     def reasons():
         events = homelab.plane.client.list(homelab.path("Event", "v1"))["items"]
@@ -304,7 +323,7 @@ def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, m
     owner.submit(url, reason="games")
     assert get(homelab, "NodeReclaim", machine)["spec"]["reason"] == f"games (by {username(machine)})"
     assert f"games (by {username(machine)})" in owner.get(f"/dashboard/machines/homelab/{machine}").text
-    assert "Return it first" in alice.act(f"machines/homelab/{machine}/claim").json["error"]
+    assert "Return it first" in alice.act(f"machines/homelab/{machine}/on").json["error"]
     add_schedule(homelab, machine, is_open=True, slotRef={"name": machine}, enabled=False)
     disabled = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: "reclaim"}}}
     homelab.plane.client.patch(f"{homelab.path('ScheduledMachine', SCHEDULE_VERSION)}/{machine}", disabled)
@@ -314,14 +333,14 @@ def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, m
     assert get(homelab, "NodeReclaim", machine) is None
 
 
-def test_user_who_may_only_patch_slots_can_neither_set_nor_replace_a_keep_off(homelab, port, alice, machine):
+def test_user_who_may_only_patch_slots_can_neither_set_nor_replace_off(homelab, port, alice, machine):
     patch = {"apiGroups": GROUPS, "resources": ["nodes"], "verbs": ["patch"]}
     user = WebClient(port, create_user(homelab.plane, "starter", READ, patch))
-    assert list(user.menu(f"machine/homelab/{machine}")) == POWER_ON
-    alice.act(f"machines/homelab/{machine}/keep-off")
-    for action in ("claim", "keep-off", "undo-keep-off"):
+    assert list(user.menu(f"machine/homelab/{machine}")) == [*ON, "Auto"]
+    alice.act(f"machines/homelab/{machine}/off")
+    assert user.menu(f"machine/homelab/{machine}") == {}
+    for action in ("on", "off", "auto"):
         assert 'starter" may not' in user.act(f"machines/homelab/{machine}/{action}").json["error"]
-    assert user.act(f"machines/homelab/{machine}/release").status == 409
     assert homelab.stored(machine) == StoredRequests(off=Off(by=ALICE, set_at=ANY))
 
 
@@ -366,36 +385,34 @@ def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclai
     ("path", "body", "status", "error"),
     [
         (
-            "machines/homelab/rack-4/claim",
+            "machines/homelab/rack-4/on",
             '{"for": "1w"}',
             422,
             'for: duration "1w" is invalid: use the units s, m, h and d',
         ),
-        ("machines/homelab/rack-4/claim", '{"for": "-1h"}', 422, "for: "),
-        ("machines/homelab/rack-4/claim", '{"for": ""}', 422, "for: "),
-        ("machines/homelab/rack-4/claim", '{"for": 1}', 422, "for: 1 is invalid"),
-        ("machines/homelab/rack-4/claim", '{"for": "9000h"}', 422, "for: 9000h is more than 366 days"),
-        ("machines/homelab/rack-4/claim", '{"for": "1h", "until": "2h"}', 422, "until: cannot be combined"),
-        ("machines/homelab/rack-4/claim", '{"until": "18:00"}', 422, 'until: "18:00" has no time zone'),
-        ("machines/homelab/rack-4/claim", '{"until": "9999-12-31T23:59:59-12:00"}', 422, "until: "),
-        ("machines/homelab/rack-4/claim", '{"until": "0001-01-01T00:00", "timeZone": "Asia/Tokyo"}', 422, "until: "),
-        ("machines/homelab/rack-4/claim", '{"timeZone": "../x"}', 422, 'timeZone: unknown time zone "../x"'),
-        ("machines/homelab/rack-4/claim", '{"duration": "1h"}', 422, "duration: unknown field. Remove it, or use"),
-        ("machines/homelab/rack-4/claim", '{"force": "yes"}', 422, "force: 'yes' is invalid"),
-        ("machines/homelab/rack-4/claim", "[]", 422, "is not a JSON object"),
-        ("machines/homelab/rack-4/claim", "{", 400, "not valid JSON"),
-        pytest.param("machines/homelab/rack-4/claim", "[" * 9000, 400, "not valid JSON", id="nested"),
-        ("machines/homelab/rack-4/claim?for=1h", "{}", 400, "no query parameters"),
-        ("machines/homelab/rack-4/claim", '{"revision": "old"}', 409, "has changed"),
+        ("machines/homelab/rack-4/on", '{"for": "-1h"}', 422, "for: "),
+        ("machines/homelab/rack-4/on", '{"for": ""}', 422, "for: "),
+        ("machines/homelab/rack-4/on", '{"for": 1}', 422, "for: 1 is invalid"),
+        ("machines/homelab/rack-4/on", '{"for": "9000h"}', 422, "for: 9000h is more than 366 days"),
+        ("machines/homelab/rack-4/on", '{"for": "1h", "until": "2h"}', 422, "until: cannot be combined"),
+        ("machines/homelab/rack-4/on", '{"until": "18:00"}', 422, 'until: "18:00" has no time zone'),
+        ("machines/homelab/rack-4/on", '{"until": "9999-12-31T23:59:59-12:00"}', 422, "until: "),
+        ("machines/homelab/rack-4/on", '{"until": "0001-01-01T00:00", "timeZone": "Asia/Tokyo"}', 422, "until: "),
+        ("machines/homelab/rack-4/on", '{"timeZone": "../x"}', 422, 'timeZone: unknown time zone "../x"'),
+        ("machines/homelab/rack-4/on", '{"duration": "1h"}', 422, "duration: unknown field. Remove it, or use"),
+        ("machines/homelab/rack-4/on", "[]", 422, "is not a JSON object"),
+        ("machines/homelab/rack-4/on", "{", 400, "not valid JSON"),
+        pytest.param("machines/homelab/rack-4/on", "[" * 9000, 400, "not valid JSON", id="nested"),
+        ("machines/homelab/rack-4/on?for=1h", "{}", 400, "no query parameters"),
+        ("machines/homelab/rack-4/on", '{"revision": "old"}', 409, "has changed"),
         ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u001b"}', 422, "reason: "),
         ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u009b"}', 422, "contains a control character"),
         ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u202e"}', 422, "contains a control character"),
         ("machines/homelab/rack-4/reclaim", '{"reason": "\\ud800"}', 422, "reason: "),
-        ("machines/homelab/rack-4/release", "{}", 409, "has no request"),
+        ("machines/homelab/rack-4/auto", '{"for": "1h"}', 422, "for: unknown field"),
         ("machines/homelab/rack-4/return", "{}", 409, "is not reclaimed"),
-        ("machines/homelab/rack-3/release", "{}", 409, "has no request that a user can release"),
-        ("machines/homelab/rack-9/claim", "{}", 404, 'no machine "rack-9"'),
-        ("machines/homelab/rack-4/explode", "{}", 404, "Unknown path"),
+        ("machines/homelab/rack-9/on", "{}", 404, 'no machine "rack-9"'),
+        ("machines/homelab/rack-4/claim", "{}", 404, "Unknown path"),
         ("pools/homelab/rack/freeze", "{}", 422, "until: a freeze needs an end"),
         ("pools/homelab/rack/freeze", '{"for": "200h"}', 422, "for: 200h is more than 7 days"),
         ("schedules/homelab/builds/extend", "{}", 422, "for: this field is required"),
@@ -441,11 +458,11 @@ def test_policy_denial_is_shown_logged_and_recorded_like_a_success(homelab, alic
     )
     with structlog.testing.capture_logs() as logs:
         response = alice.submit(alice.open_form(f"/dashboard/machines/homelab/{machine}/reclaim")[1], reason="")
-        alice.act(f"machines/homelab/{machine}/claim")
+        alice.act(f"machines/homelab/{machine}/on")
     assert (response.status, "not during the backup" in response.text) == (403, True)
     assert [(line["event"], line["user"], line["action"]) for line in logs if "action" in line] == [
         ("rejected an action", ALICE, "reclaim"),
-        ("performed an action", ALICE, "claim"),
+        ("performed an action", ALICE, "on"),
     ]
 
     def recorded():
@@ -455,7 +472,7 @@ def test_policy_denial_is_shown_logged_and_recorded_like_a_success(homelab, alic
 
     events = homelab.plane.eventually(recorded, "both events")
     assert events["ActionRejected"].endswith("not during the backup")
-    assert events["ActionPerformed"].startswith(f'User {ALICE} requested the action "claim"')
+    assert events["ActionPerformed"].startswith(f'User {ALICE} requested the action "on"')
 
 
 def test_responses_match_the_served_openapi_description(homelab, alice, machine):
@@ -464,26 +481,24 @@ def test_responses_match_the_served_openapi_description(homelab, alice, machine)
     add_pod(homelab, machine)
     add_claim(homelab, machine)
     path = f"machines/homelab/{machine}"
-    claimed, preview = alice.act(f"{path}/claim"), alice.preview(f"{path}/release")
+    result, preview = alice.act(f"{path}/on"), alice.preview(f"{path}/auto")
     assert preview.json["pods"] == {"names": [f"homelab/on-{machine}"], "hidden": 0, "incomplete": ""}
     assert homelab.stored(machine).on
-    assert alice.act(f"{path}/release", {"revision": preview.json["revision"]}).status == 200
+    assert alice.act(f"{path}/auto", {"revision": preview.json["revision"]}).status == 200
     assert homelab.stored(machine).on is None
-    documents = {"ActionResult": claimed, "ActionPreview": preview, "Error": alice.act(f"{path}/release")}
+    documents = {"ActionResult": result, "ActionPreview": preview, "Error": alice.act(f"{path}/return")}
     for name, response in (documents | {"Pool": alice.get("/api/v1/pool")}).items():
         jsonschema_rs.validate(
             {"components": description["components"], "$ref": f"#/components/schemas/{name}"}, response.json
         )
 
 
-def test_unclaimed_standalone_machine_can_be_powered_off(homelab, alice, machine):
-    spec = {"kubernetesNodeName": None, "probe": {"tcpSocket": {"host": "nas.lan", "port": 22}}}
-    homelab.plane.client.patch(f"{homelab.path('Node')}/{machine}", {"spec": spec})
-    homelab.report("Node", machine, {"phase": "draining", "displayStatus": "KeptOn", "probe": {"state": "Ready"}})
-    key, label = f"machine/homelab/{machine}", "Power off (keep off)…"
-    homelab.plane.eventually(lambda: label in alice.menu(key), "the menu entry")
-    text, url = alice.open_form(alice.menu(key)[label])
-    assert "The machine is powered off." in text
-    assert "Pods that are removed" not in text
-    assert alice.get(f"/api/v1/machines/homelab/{machine}").json["machine"]["on"] is True
-    assert "is kept off" in alice.submit(url).text
+@pytest.mark.parametrize(
+    ("spec", "effect"),
+    [({}, "The machine is powered off."), ({"shutdownPodSpec": None}, 'off only means "do not wake"')],
+)
+def test_off_for_a_standalone_machine_says_whether_it_is_powered_off(homelab, alice, machine, spec, effect):
+    make_standalone(homelab, machine, **spec)
+    text, url = alice.open_form(f"/dashboard/machines/homelab/{machine}/off")
+    assert (effect in text, "Pods that are removed" in text) == (True, False)
+    assert "is set to off" in alice.submit(url).text

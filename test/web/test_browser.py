@@ -52,15 +52,13 @@ def test_pages_are_complete_without_javascript(chromium, origin):
         page = window.new_page()
         page.goto(origin)
         expect(page.locator(".machines tbody a")).to_have_text(list(MACHINES))
-        expect(page.locator("#totals b")).to_contain_text(["3", "3", "1", "1", "330 W", "kWh", "kWh"])
+        expect(page.locator("#totals b")).to_contain_text(["3", "330 W", "kWh", "kWh", "kWh"])
         expect(row(page, "rack-1").locator("td")).to_contain_text(
-            ["Ready", "4 pods; requested by pod ai/ollama-0, while it needs the machine", "95 W estimated"]
+            ["On", "requested by pod ai/ollama-0, while it needs the machine", "95 W estimated", "Auto"]
         )
-        expect(row(page, "rack-1").locator("path")).to_have_class(
-            ["Off", "Ready", "ScalingDown", "PoweringOff", "Booting", "Ready"]
-        )
+        expect(row(page, "rack-1").locator("path")).to_have_class(["Off", "On", "Stopping", "Starting", "On"])
         expect(row(page, "rack-3")).to_contain_text(re.compile(r"must boot by [\d :-]+ UTC"))
-        expect(row(page, "rack-4")).to_contain_text("power: off")
+        expect(row(page, "rack-2").locator(".mode")).to_have_text(re.compile(r"^\s*On\s+until [\d :-]+ UTC\s*$"))
         expect(row(page, "desk-1")).to_contain_text("schedule opens")
         expected = {
             "problems": "3 boots in a row",
@@ -80,7 +78,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
         }
         for part, text in (expected | {"energy": "EUR", "events": "Machine rack-1 is being powered on."}).items():
             expect(page.locator(f"#{part}:visible")).to_contain_text(text)
-        assert page.locator(".timeline title").count() >= page.locator("#transitions li").count() - 1 == 12
+        assert page.locator(".timeline title").count() >= page.locator("#transitions li").count() - 1 == 10
         assert page.locator("[style], button:visible").count() == 0
 
 
@@ -95,7 +93,7 @@ def test_keyboard_can_open_a_machine_and_copy_a_command(window, origin):
     for key in ("Tab", "Tab", "Tab", "Enter"):
         page.keyboard.press(key)
     copied = eventually(lambda: page.evaluate("navigator.clipboard.readText()"), "something is copied")
-    assert copied == "homelab-autoscaler claim rack-1 -n homelab"
+    assert copied == "homelab-autoscaler on rack-1 -n homelab"
 
 
 def test_tabs_share_one_stream_and_a_hidden_tab_hands_it_over(window, origin, homelab):
@@ -131,6 +129,19 @@ def test_power_cut_banner_appears_live_and_is_accessible_on_a_phone(window, orig
     expect(page.locator("#power_cuts")).to_be_hidden()
 
 
+def test_banner_appears_and_disappears_live_when_the_operator_stops_and_starts(window, origin, homelab, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_INTERVAL", 0)
+    monkeypatch.setattr("homelab_autoscaler.web.pages._IDLE_REFRESH_INTERVAL", 0.3)
+    pages = [open_tab(window, origin + path) for path in ("/", f"{MACHINE}/rack-1")]
+    pages[0].set_viewport_size(PHONE["viewport"])
+    with homelab.stopped_operator():
+        for page in pages:
+            expect(page.get_by_role("status").get_by_text("The operator is not running")).to_be_in_viewport()
+            assert_usable(page)
+    for page in pages:
+        expect(page.locator("#data_warning p:visible")).to_have_count(0)
+
+
 def test_html_in_object_fields_is_rendered_as_text(window, origin, homelab, request):
     page = open_tab(window, origin)
 
@@ -159,7 +170,7 @@ def test_html_in_object_fields_is_rendered_as_text(window, origin, homelab, requ
 
 def test_page_polls_when_streams_are_full_and_warns_when_the_server_is_down(window, homelab):
     window.clock.install()
-    with serve_web_ui(homelab.plane.kubeconfig) as origin, contextlib.ExitStack() as others:
+    with serve_web_ui(homelab.plane.kubeconfig, leading=True) as origin, contextlib.ExitStack() as others:
         for _ in range(32):  # The server's limit on open streams.
             others.enter_context(open_url(f"{origin}/dashboard/stream"))
         page = open_tab(window, origin, "Reloading every 15 s")
@@ -167,6 +178,7 @@ def test_page_polls_when_streams_are_full_and_warns_when_the_server_is_down(wind
             homelab.plane.eventually(lambda: window.clock.run_for(3000) or row(page, slot).count(), "a reload")
     badge = page.locator("#live")
     homelab.plane.eventually(lambda: window.clock.run_for(3000) or "Disconnected" in badge.inner_text(), "a warning")
+    expect(page.get_by_text("The operator does not respond")).to_be_visible()
 
 
 def test_badge_warns_within_30_seconds_when_the_server_hangs_and_then_recovers(window, origin, monkeypatch):
@@ -195,6 +207,7 @@ def test_badge_warns_within_30_seconds_when_the_server_hangs_and_then_recovers(w
     window.clock.resume()
     for badge in badges:
         expect(badge).to_have_text("Live")
+        expect(badge.page.locator("#unreachable")).to_be_hidden()
 
 
 def test_keepalive_events_keep_a_quiet_stream_open(window, origin, monkeypatch):
@@ -231,9 +244,9 @@ def test_fifty_machines_are_sorted_and_their_filter_survives_live_updates(chromi
         expect(page.locator(".pool:visible")).to_have_count(1)
         assert_usable(page)
         page.set_viewport_size(DESKTOP["viewport"])
-        search.fill("draining")
+        search.fill("stopping")
         expect(page.get_by_text("No machine matches")).to_be_visible()
-        homelab.report("Node", "rack-7", {"displayStatus": "Draining"})
+        homelab.report("Node", "rack-7", {"displayStatus": "Stopping"})
         expect(shown).to_have_text(["rack-7"])
         with homelab.temporary_slot() as slot:  # A new row makes the page load all rows again.
             expect(row(page, slot)).to_be_attached()

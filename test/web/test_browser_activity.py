@@ -44,12 +44,11 @@ def test_machine_in_use_shows_the_reason_as_text_and_how_to_power_it_off(lab, pa
     assert_usable(page)
 
     row.get_by_role("link").first.tap()
-    expect(page.locator("#machine").get_by_text(f"in use: {REASON}")).to_be_visible()
+    expect(page.locator("#machine").get_by_text(f"in use: {REASON}").first).to_be_visible()
     expect(page.locator("main img")).to_have_count(0)
-    expect(page.locator("#actions")).to_contain_text(f"unclaim {lab.machine} --force")
+    expect(page.locator("#actions")).to_contain_text(f"off {lab.machine} --force")
     assert_usable(page)
 
-    page.locator("summary").tap()
-    page.get_by_role("link", name="Keep off").tap()
+    page.get_by_role("link", name="Off", exact=True).tap()
     expect(page.locator("main")).to_contain_text("Pods that are removed")
     expect(page.locator("main")).to_contain_text("powered off when it is not in use")

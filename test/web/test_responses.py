@@ -7,6 +7,7 @@ import shlex
 import sys
 import threading
 from pathlib import Path
+from unittest.mock import Mock
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
 from urllib.request import Request
@@ -20,7 +21,9 @@ from typer.testing import CliRunner
 
 from homelab_autoscaler.cli.commands import explain
 from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.views.base import pause_garbage_collection
+from homelab_autoscaler.views.operator import why_operator_stopped
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 from homelab_simulation.demo.processes import ChildProcesses
@@ -78,11 +81,10 @@ def test_json_matches_its_schema_and_the_status_command(origin, homelab):
     assert not re.search("rack|desk|homelab|builds", json.dumps(summary))
     with connected(str(homelab.plane.kubeconfig)) as (client, _, clock):
         status = [
-            (view.slot, view.power, view.reason)
+            (view.slot, view.mode, view.reason)
             for view in summarize_slots(read_pool_snapshot(client, "homelab", clock))
         ]
-    status[-1] = ("desk-2", "on", "in use by its owner: steam is running")  # The command does not read NodeReclaims.
-    assert [(one["name"], one["power"], one["message"]) for one in pool["machines"]] == status
+    assert [(one["name"], one["mode"], one["message"]) for one in pool["machines"]] == status
     assert [job["message"] for job in machine["jobs"]] == ["on: the BMC reports power on"]
     assert [(boot["seconds"], boot["ready"]) for boot in machine["boots"]] == [(90, True)] * 3
     assert read_url(f"{origin}/api/v1/schema") == SCHEMA
@@ -146,7 +148,6 @@ def test_dashboard_shows_resources_that_the_user_cannot_list_as_unknown(homelab,
         assert {summary[name] for name in ("on", "off", "claimed", "free", "problemCount", "kwhToday")} == {None}
         assert {pool[name] for name in ("events", "reclaims", "schedules")} == {None}
         assert {machine[name] for name in ("explanation", "jobs", "claims")} == {None}
-        assert machine["machine"]["power"] is None
         assert machine["machine"]["message"].startswith("requested by pod"), "the slot lists its requests"
         assert len(pool["leftOut"]) == 8
         for text in (dashboard.tail(), read_url(url), read_url(f"{url}/dashboard/machines/homelab/rack-1")):
@@ -161,6 +162,28 @@ def test_resources_that_cannot_be_watched_are_reported_as_stale(homelab):
     with serve_web_ui(kubeconfig_for_slots_only(homelab, "lister", "list")) as origin:
         homelab.plane.eventually(lambda: read_url(f"{origin}/api/v1/summary")["stale"], "stale")
         homelab.plane.eventually(lambda: "may be out of date" in read_url(origin), "a warning")
+
+
+@pytest.mark.parametrize(("leading", "is_running"), [(None, False), (False, False), (True, True)])
+def test_expired_lease_is_reported_except_by_the_leader_and_is_read_once(homelab, monkeypatch, leading, is_running):
+    check = Mock(wraps=why_operator_stopped)
+    monkeypatch.setattr("homelab_autoscaler.web.source.why_operator_stopped", check)
+    monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_INTERVAL", 600)
+    monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_TIME_LIMIT", 60)
+    with homelab.stopped_operator(), serve_web_ui(homelab.plane.kubeconfig, leading=leading) as origin:
+        assert {document["operatorRunning"] for document in fetch_validated_documents(origin)} == {is_running}
+        for page in map(read_url, (origin, f"{origin}/dashboard/machines/homelab/rack-1")):
+            assert ("The operator is not running" not in page, "data is current" in page) == (is_running, False)
+    assert check.call_count == (0 if leading else 1)
+
+
+def test_operator_warning_stays_while_the_lease_cannot_be_read(homelab, origin, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.web.source._OPERATOR_CHECK_INTERVAL", 0)
+    url, check = f"{origin}/api/v1/{PATHS['Machine']}", Mock(side_effect=ApiError("unavailable", status=503))
+    with homelab.stopped_operator():
+        homelab.plane.eventually(lambda: not read_url(url)["operatorRunning"], "the warning")
+    monkeypatch.setattr("homelab_autoscaler.web.source.why_operator_stopped", check)
+    assert (read_url(url)["operatorRunning"], check.called) == (False, True)
 
 
 def test_change_streams_one_row_and_update_thread_runs_only_with_clients(homelab):
@@ -195,7 +218,7 @@ def test_copyable_commands_include_the_kubeconfig_and_context(homelab, tmp_path)
         dashboard = children.start("desk", ["dashboard", "--address=127.0.0.1:0", *flags])
         machine = read_url(f"{wait_for_origin(homelab, children, dashboard)}/api/v1/{PATHS['Machine']}")
     commands = [shlex.split(action["command"]) for action in machine["explanation"]["actions"]]
-    assert commands == [["homelab-autoscaler", verb, "rack-1", *flags] for verb in ("claim", "keep-off")]
+    assert commands == [["homelab-autoscaler", verb, "rack-1", *flags] for verb in ("on", "off")]
 
 
 @pytest.mark.exhaustive
@@ -227,7 +250,7 @@ def test_schedule_follows_its_provider_only_while_it_is_enabled(homelab):
     assert re.findall(r"(\w+), follows Switch &#34;(\w+)", page) == [("open", "on")]
 
 
-def test_power_cut_has_a_banner_on_both_pages_and_changes_the_rows(origin, homelab):
+def test_power_cut_has_a_banner_on_both_pages(origin, homelab):
     pages = (origin, f"{origin}/dashboard/machines/homelab/rack-4")
     assert not any("Power cut" in read_url(page) for page in pages)
     with homelab.power_cut():
@@ -235,7 +258,6 @@ def test_power_cut_has_a_banner_on_both_pages_and_changes_the_rows(origin, homel
             homelab.plane.eventually(
                 lambda page=page: "Power cut in pool rack: on battery, 73% charge" in read_url(page), "the banner"
             )
-        assert "stays off during the power cut" in read_url(origin)
         summary, pool, machine = fetch_validated_documents(origin)
         assert (summary["free"], pool["groups"][0]["ups"]) == (0, machine["ups"])
         assert machine["ups"]["nextChange"]["at"] == homelab.ago(-2 / 60)
@@ -261,7 +283,7 @@ def test_user_who_may_only_read_a_pod_gets_a_partial_explanation(homelab):
 @pytest.mark.slow
 def test_web_ui_without_sign_in_has_no_buttons_and_rejects_actions(origin):
     assert "<summary" not in read_url(origin)
-    request = Request(f"{origin}/api/v1/machines/homelab/rack-4/claim", b"{}", {"Content-Type": "application/json"})
+    request = Request(f"{origin}/api/v1/machines/homelab/rack-4/on", b"{}", {"Content-Type": "application/json"})
     with pytest.raises(HTTPError, match="403") as error:
         open_url(request)
     with error.value:
@@ -284,4 +306,4 @@ def test_overview_names_a_pending_pod_once_and_has_no_claim_names_or_unused_stat
         homelab.plane.eventually(lambda: "wake on demand" not in read_url(origin), "the original pools")
     assert "rack-1-7f4b9c00" not in page
     legend = page.partition('id="legend"')[2].partition("</p>")[0]
-    assert ("Reclaimed" in legend, "Unmanaged" in legend) == (True, False)
+    assert ("Reclaimed" in legend, "Problem" in legend) == (True, False)

@@ -17,10 +17,10 @@ def slot(*changes):
     ("machine", "statuses_and_hours_ago"),
     [
         pytest.param(slot(), [], id="never seen"),
-        pytest.param(slot((2, "Ready")), [("Ready", 2)], id="first seen"),
-        pytest.param(slot((30, "Off"), (2, "Ready")), [("Off", 24), ("Ready", 2)], id="off since yesterday"),
-        pytest.param(slot((30, "Off"), (25, "Ready")), [("Ready", 24)], id="on for more than a day"),
-        pytest.param(slot((2, "Off"), (3, "Ready")), [("Ready", 3)], id="clock set back"),
+        pytest.param(slot((2, "On")), [("On", 2)], id="first seen"),
+        pytest.param(slot((30, "Off"), (2, "On")), [("Off", 24), ("On", 2)], id="off since yesterday"),
+        pytest.param(slot((30, "Off"), (25, "On")), [("On", 24)], id="on for more than a day"),
+        pytest.param(slot((2, "Off"), (3, "On")), [("On", 3)], id="clock set back"),
     ],
 )
 def test_timeline_covers_the_last_day_of_the_slot_history(machine, statuses_and_hours_ago):
@@ -30,17 +30,17 @@ def test_timeline_covers_the_last_day_of_the_slot_history(machine, statuses_and_
 
 def test_each_status_is_one_path_and_short_spans_have_a_minimum_width():
     """The SVG has one unit per minute of the last 24 hours. A span without duration is drawn 6 units wide."""
-    spans = status_timeline(slot((12, "Off"), (6, "Booting"), (6, "Off")), NOW)
+    spans = status_timeline(slot((12, "Off"), (6, "Starting"), (6, "Off")), NOW)
     assert timeline_paths(spans, NOW) == [
         ("Off", "M720 0h360v1H720zM1080 0h360v1H1080z"),
-        ("Booting", "M1080 0h6v1H1080z"),
+        ("Starting", "M1080 0h6v1H1080z"),
         ("Off", "M1440 0h30v1H1440z"),
     ]
 
 
 def test_timeline_ends_in_the_current_status_and_still_shows_a_recent_boot():
-    spans = status_timeline(slot((0.02, "Booting"), (0.01, "Ready")), NOW)
-    assert timeline_paths(spans, NOW)[-2:] == [("Booting", "M1434 0h6v1H1434z"), ("Ready", "M1440 0h30v1H1440z")]
+    spans = status_timeline(slot((0.02, "Starting"), (0.01, "On")), NOW)
+    assert timeline_paths(spans, NOW)[-2:] == [("Starting", "M1434 0h6v1H1434z"), ("On", "M1440 0h30v1H1440z")]
 
 
 def test_boot_history_includes_failed_boots_but_not_cordons():
@@ -55,7 +55,7 @@ def test_claim_and_reason_come_from_the_latest_phase_change_and_reason_is_not_re
     def rows(*changes, **fields):
         return [{"at": timestamp_at(-60 * minutes), "to": to, **fields} for minutes, to in changes]
 
-    statuses = rows((5, "Off"), (4, "Ready"), (3, "Draining"), (2, "PoweringOff"), (1, "Ready"))
+    statuses = rows((5, "Off"), (4, "On"), (3, "Stopping"), (2, "Problem"), (1, "On"))
     phases = rows((4, "ready"), (3, "draining"), claim="a", reason="MachineReady")
     phases += rows((1, "ready"), claim="b", reason="MachineReady")
     machine = Builders.slot(status={"displayStatusHistory": statuses, "recentTransitions": phases})

@@ -46,7 +46,7 @@ def test_pages_and_totals_cover_only_readable_namespaces_despite_caches(alice, n
 @pytest.mark.parametrize("prefix", ["/dashboard", "/api/v1"])
 def test_unreadable_namespace_does_not_reveal_which_machines_exist(alice, neighbor, prefix):
     assert alice.get(f"{prefix}/machines/homelab/rack-1").status == 200
-    for path in ("homelab/rack-1", "homelab/nothing", "nowhere/nothing", "homelab/rack-1/release"):
+    for path in ("homelab/rack-1", "homelab/nothing", "nowhere/nothing", "homelab/rack-1/auto"):
         assert neighbor.get(f"{prefix}/machines/{path}").status == 403
     assert neighbor.get(f"{prefix}/machines/attic/rack-1").status == 404
 
@@ -105,7 +105,7 @@ def test_viewer_sees_commands_instead_of_buttons_and_cannot_act(homelab, port, a
     viewer = WebClient(port, create_user(homelab.plane, "viewer", READ))
     for path in ("/dashboard", "/dashboard/machines/homelab/rack-1"):
         assert ["<summary" in user.get(path).text for user in (alice, viewer)] == [True, False]
-    assert "homelab-autoscaler unclaim rack-2" in viewer.get("/dashboard/machines/homelab/rack-2").text
+    assert "homelab-autoscaler auto rack-2" in viewer.get("/dashboard/machines/homelab/rack-2").text
     objects = {"machines": "rack-2", "pools": "rack", "schedules": "builds"}
     for control in CONTROLS:
         path = control.path.format(namespace="homelab", name=objects[control.target.collection])

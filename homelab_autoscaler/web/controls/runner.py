@@ -131,6 +131,7 @@ class ActionRunner:
         _require_offer(call, target)
         with user.actor(body.zone or zone_or_utc(target.zone)) as actor:
             outcome = control.run(actor, user, target, body)
+        outcome.warn(self._source.data_status().operator_stopped)
         results.put(key, _Result(outcome, clock.monotonic()))
         self._record(call, target, "; ".join(outcome.messages), is_rejected=False)
         self._wait_for_cache(call, target.revision)

@@ -154,10 +154,12 @@ function enqueueUpdate(change) {
       else await load();
       filterMachines();
       failed = false;
+      document.body.classList.remove("unreachable");
       if (change) setBadge("Live", "connected");
       else setBadge("Reloading every 15 s", "");
     } catch {
       failed = true;
+      document.body.classList.add("unreachable");
       setBadge("Disconnected. Data may be old.", "lost");
       if (change) retryTimer = setTimeout(enqueueUpdate, RETRY_MS, change);
     }
@@ -233,7 +235,7 @@ function closeMenu() {
 }
 
 function onMenuToggle({ target }) {
-  const menu = target.parentElement;
+  const menu = target.closest(".menu");
   if (target.open) target.lastElementChild.scrollIntoView({ block: "nearest" });
   else if (postponed.has(menu)) patch(menu, postponed.get(menu));
 }
@@ -291,7 +293,7 @@ main.addEventListener("toggle", onMenuToggle, true);
 document.getElementById("act")?.addEventListener("submit", submitInPlace);
 document.addEventListener("keydown", ({ key }) => key === "Escape" && closeMenu());
 document.addEventListener("click", (event) => {
-  if (!event.target.closest(".menu")) closeMenu();
+  if (!event.target.closest(".menu details")) closeMenu();
   // Opening a menu can scroll the page, so the second tap of a double tap could hit one of its buttons.
   else if (event.detail > 1) event.preventDefault();
 });

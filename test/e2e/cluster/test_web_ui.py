@@ -59,15 +59,15 @@ def test_installed_web_ui_acts_only_for_a_user_with_a_role(
             return requests.post(path, json={}, headers=headers, verify=str(ca_file), timeout=60)
 
         # The response is 404 until the operator's cache has the slot.
-        cluster.until("the viewer is rejected", lambda: act(viewer, "claim").status_code == 403)
+        cluster.until("the viewer is rejected", lambda: act(viewer, "on").status_code == 403)
         assert pool.commands(machine) == []
-        claimed = act(operator, "claim")
-        assert claimed.ok, claimed.text
+        response = act(operator, "on")
+        assert response.ok, response.text
         requester = pool.until_ready(machine)["spec"]["requestedBy"]
         assert requester == f"system:serviceaccount:{POOLS_NAMESPACE}:web-operator"
         installation.doctor()
-        assert act(viewer, "release").status_code == 403
-        released = act(operator, "release")
-        assert released.ok, released.text
+        assert act(viewer, "auto").status_code == 403
+        response = act(operator, "auto")
+        assert response.ok, response.text
     pool.until_off(machine)
     assert pool.commands(machine) == ["on", "off"]
