@@ -1,6 +1,7 @@
 """The actions of the web UI and the JSON API, tested over HTTP against the objects that they leave."""
 
 import json
+import re
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from unittest.mock import ANY
@@ -180,13 +181,13 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
 
 def test_on_in_a_frozen_pool_warns_whether_it_expires_before_the_freeze_ends(alice, machine):
     alice.act(f"pools/homelab/{machine}/freeze", {"for": "6h"})
-    for body, ending in (
+    for body, pattern in (
         ({"for": "1h"}, "does not boot at all, and a machine that is on stays on until the freeze ends."),
-        ({"for": "7h"}, "counts toward the claim's duration."),
-        ({}, "on or off until the freeze ends."),
+        ({"for": "7h"}, "counts toward its time on.$"),
+        ({}, "on or off until the freeze ends.$"),
     ):
         (warning,) = alice.act(f"machines/homelab/{machine}/on", body).json["warnings"]
-        assert warning.endswith(ending)
+        assert re.search(pattern, warning)
 
 
 def test_errors_before_the_handler_are_json_too(homelab, port, alice):
@@ -338,7 +339,7 @@ def test_user_who_may_only_patch_slots_can_neither_set_nor_replace_off(homelab, 
     user = WebClient(port, create_user(homelab.plane, "starter", READ, patch))
     assert list(user.menu(f"machine/homelab/{machine}")) == [*ON, "Auto"]
     alice.act(f"machines/homelab/{machine}/off")
-    assert user.menu(f"machine/homelab/{machine}") == {}
+    homelab.plane.eventually(lambda: not user.menu(f"machine/homelab/{machine}"), "no mode is offered")
     for action in ("on", "off", "auto"):
         assert 'starter" may not' in user.act(f"machines/homelab/{machine}/{action}").json["error"]
     assert homelab.stored(machine) == StoredRequests(off=Off(by=ALICE, set_at=ANY))

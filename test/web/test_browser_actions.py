@@ -126,7 +126,7 @@ class IdlePool(ClusterAutoscalerScenario):
         self._create_pool(client, pool.group(3, 20), [pool.slot(number, endpoints.bmc) for number in (1, 2, 3)])
 
 
-def test_two_taps_on_a_phone_boot_a_simulated_machine(chromium, tmp_path):
+def test_two_taps_on_a_phone_boot_a_simulated_machine_and_stopping_the_operator_shows_a_banner(chromium, tmp_path):
     with ChildProcesses(tmp_path) as children, open_window(chromium, **PHONE) as window:
         demo = IdlePool(ScenarioOptions(), tmp_path, children, PlainScreen(Console(), 0))
         page = open_tab(window, demo.start_dashboard(demo.run().endpoints))
@@ -137,5 +137,8 @@ def test_two_taps_on_a_phone_boot_a_simulated_machine(chromium, tmp_path):
         expect(page.locator("#notice")).to_contain_text("rack-1 is set to on until")
         expect(machine.locator(".status")).to_have_text("On")
         expect(machine.locator(".mode time")).to_have_text(page.locator("#notice time").inner_text())
+        expect(page.locator("#operator_stopped")).to_have_count(0)
+        children.named("manager").process.terminate()
+        expect(page.locator("#operator_stopped")).to_be_visible()
     ledger = map(json.loads, (tmp_path / "power-ledger.jsonl").read_text().splitlines())
     assert [(entry["machine"], entry["command"]) for entry in ledger] == [("rack-1", "on")]

@@ -66,10 +66,10 @@ def test_stream_has_only_the_changes_of_readable_namespaces(homelab, port, alice
     ):
         homelab.set_problem_condition("rack-5", "a private matter", "Exhausted")
         next(line for line in everything if b"a private matter" in line)
-        homelab.plane.client.patch(f"{ATTIC}/nodes/loft-1/status", {"status": {"displayStatus": "Draining"}})
+        homelab.plane.client.patch(f"{ATTIC}/nodes/loft-1/status", {"status": {"displayStatus": "Stopping"}})
         for line in attic:
             assert b"rack-" not in line
-            if b"status Draining" in line:
+            if b"status Stopping" in line:
                 break
         else:
             pytest.fail("the stream ended without the change")
