@@ -28,7 +28,8 @@ def test_leader_and_standby_on_one_host_both_show_startup(lab, wait_until):
         return found if found["machine"]["status"] == "On" and found["jobs"][0]["message"] else None
 
     machine = wait_until(leader_shows_finished_startup)
-    assert machine["machine"]["message"] == "requested by a user, until it is released"
+    assert machine["machine"]["message"].startswith("requested by a user")
+    assert machine["machine"]["mode"] == "on"
     assert machine["jobs"][0]["message"].startswith("on")
     assert [boot["ready"] for boot in machine["boots"]] == [True]
     assert "NodeClaim" in {event["kind"] for event in machine["events"]}
