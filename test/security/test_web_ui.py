@@ -244,10 +244,11 @@ def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
             act(site, helper, api("machines", machine, state), {"for": "2h"})
         elif state == "extended":
             act(site, helper, api("schedules", machine, "extend"), {"for": "1h"})
-            pool.until("the schedule claims it", lambda: pool.slot(machine).status.display_status != "Off")
         elif state == "reclaimed":
             act(site, helper, api("machines", machine, "reclaim"))
             pool.until("the schedule is disabled", lambda: not site.schedule(machine).spec.is_enabled)
+        if state in {"on", "extended"}:  # A button is rejected if the machine starts after the page was loaded.
+            pool.until("the machine is on", lambda: pool.slot(machine).status.display_status == "On")
         return machine
 
     shown = new_machine()
