@@ -139,11 +139,11 @@ homeAssistant:
   broker: ''
   # Optional Secret with the broker's `username`, `password` and `ca.crt`. Create it in the operator's namespace.
   secretName: homelab-autoscaler-mqtt
-  switches:
-    # Offer the switch that claims and releases a machine.
-    keepOn: true
-    # Offer the switch that keeps a machine off, whatever requests it.
-    keepOff: true
+  controls:
+    # Offer the control Mode with the options on and auto, and Wake for.
+    mode: true
+    # Let that control also set and replace the mode off.
+    modeOff: true
     # Offer the switch that reclaims and returns a machine with an owner. A reclaim deletes pods immediately.
     reclaim: true
     # Offer the switch that freezes a pool.

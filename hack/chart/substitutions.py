@@ -52,13 +52,22 @@ _EACH_PROMETHEUS = "range $name, $server := .Values.prometheusSchedules.servers"
 _EACH_UPS = "range $index, $server := .Values.ups.servers"
 _UPS_DIR = "/etc/ups-servers/{{ $index }}/{{ . }}"
 """The directory of a NUT server's Secret. Several servers can use the same Secret."""
-_SWITCH_VALUES = {
-    "keep-on": ".Values.homeAssistant.switches.keepOn",
-    "keep-off": ".Values.homeAssistant.switches.keepOff",
-    "reclaim": ".Values.homeAssistant.switches.reclaim",
-    "freeze": ".Values.homeAssistant.switches.freeze",
+_CONTROLS = ".Values.homeAssistant.controls"
+_BRIDGE_ROLES = {
+    "mode": f"{_CONTROLS}.mode",
+    "mode-off": f"(and {_CONTROLS}.mode {_CONTROLS}.modeOff)",
+    "reclaim": f"{_CONTROLS}.reclaim",
+    "freeze": f"{_CONTROLS}.freeze",
 }
-"""The value that enables each switch of the Home Assistant bridge, in the order of the Deployment's flags."""
+"""The condition for each optional role of the Home Assistant bridge."""
+_BRIDGE_FLAGS = {
+    "--control=mode": "mode",
+    "--control=wake-for": "mode",
+    "--mode-off": "mode-off",
+    "--control=reclaim": "reclaim",
+    "--control=freeze": "freeze",
+}
+"""The role that each flag needs, in the order of the Deployment's flags."""
 _RBAC_KINDS = ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
 _OPTIONAL_SECRET = {"secretName": Inline(". | quote"), "defaultMode": 0o440, "optional": True}
 """A missing Secret must not keep the operator from starting."""
@@ -139,11 +148,11 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("Deployment", HOME_ASSISTANT_ACCOUNT): {
         f"{_CONTAINER} args 2": "--broker={{ .Values.homeAssistant.broker }}",
         **{
-            f"{_CONTAINER} args {index}": InAction(f"if {value}", f"--switch={switch}")
-            for index, (switch, value) in enumerate(_SWITCH_VALUES.items(), start=3)
+            f"{_CONTAINER} args {index}": InAction(f"if {_BRIDGE_ROLES[role]}", flag)
+            for index, (flag, role) in enumerate(_BRIDGE_FLAGS.items(), start=3)
         },
-        f"{_CONTAINER} args 7": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
-        f"{_CONTAINER} args 8": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
+        f"{_CONTAINER} args 8": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
+        f"{_CONTAINER} args 9": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
         f"{_CONTAINER} args ++": InAction("with .Values.homeAssistant.clusterName", "--cluster-name={{ . }}"),
         **_workload_substitutions("homeAssistant."),
         f"{_POD} priorityClassName": InAction("with .Values.homeAssistant.priorityClassName", Inline(". | quote")),
@@ -224,9 +233,9 @@ _CONDITIONS = {
     ("ServiceAccount", MANAGER): ".Values.serviceAccount.create",
     **{(kind, "*"): ".Values.rbac.create" for kind in _RBAC_KINDS},
     **{
-        (kind, f"{HOME_ASSISTANT_ACCOUNT}-{switch}"): value
+        (kind, f"{HOME_ASSISTANT_ACCOUNT}-{role}"): condition
         for kind in _RBAC_KINDS
-        for switch, value in _SWITCH_VALUES.items()
+        for role, condition in _BRIDGE_ROLES.items()
     },
 }
 _INDEPENDENT_CONDITIONS = {

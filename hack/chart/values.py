@@ -212,16 +212,16 @@ VALUES = (
         "Optional Secret with the broker's `username`, `password` and `ca.crt`. Create it in the operator's namespace.",
         {"pattern": "^[-.a-z0-9]+$"},
     ),
-    ChartValue("homeAssistant.switches.keepOn", True, "Offer the switch that claims and releases a machine."),
     ChartValue(
-        "homeAssistant.switches.keepOff", True, "Offer the switch that keeps a machine off, whatever requests it."
+        "homeAssistant.controls.mode", True, "Offer the control Mode with the options on and auto, and Wake for."
     ),
+    ChartValue("homeAssistant.controls.modeOff", True, "Let that control also set and replace the mode off."),
     ChartValue(
-        "homeAssistant.switches.reclaim",
+        "homeAssistant.controls.reclaim",
         True,
         "Offer the switch that reclaims and returns a machine with an owner. A reclaim deletes pods immediately.",
     ),
-    ChartValue("homeAssistant.switches.freeze", True, "Offer the switch that freezes a pool."),
+    ChartValue("homeAssistant.controls.freeze", True, "Offer the switch that freezes a pool."),
     ChartValue(
         "homeAssistant.freezeDuration",
         "4h",

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import random
 import threading
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -15,24 +16,29 @@ from homelab_autoscaler.home_assistant.broker import BrokerError, Connection
 from homelab_autoscaler.home_assistant.commands import Command, reject_action_on_all_switches
 from homelab_autoscaler.home_assistant.discovery import OFFLINE, ONLINE, device_messages
 from homelab_autoscaler.home_assistant.ownership import TopicsInUseError, check_ownership
+from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
+from homelab_autoscaler.runtime.deadline import time_limit
+from homelab_autoscaler.views.operator import why_operator_stopped
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 
 if TYPE_CHECKING:
     from homelab_autoscaler.home_assistant.broker import Broker
     from homelab_autoscaler.home_assistant.commands import CommandRunner
-    from homelab_autoscaler.home_assistant.devices import DeviceReader, HomeAssistantDevice, Switch
+    from homelab_autoscaler.home_assistant.devices import Control, DeviceReader, HomeAssistantDevice
     from homelab_autoscaler.home_assistant.discovery import Topics
     from homelab_autoscaler.runtime import Cache, StopSignal
 
 MIN_INTERVAL: Final = 0.5
-"""Seconds between two updates. Commands are collected for as long, so each switch runs at most one per second."""
+"""Seconds between two updates. Commands are collected for as long, so each control runs at most one per second."""
 MAX_INTERVAL: Final = 5.0
 """Seconds after which the caches are read without a change, because energy totals and freezes depend on the time."""
 STALE_AFTER: Final = 10.0
 """Seconds for which a watch may fail before the devices become unavailable. Brief failures are normal."""
 MAX_STORED_TOPICS_LENGTH: Final = 500_000
 """How many characters of stored topics one connection cleans up. A client can store more than fit in memory."""
+_LEASE_INTERVAL: Final = 15.0
+"""Seconds between two reads of the operator's Lease. It is also read before commands run."""
 _LIVENESS_TIMEOUT: Final = 300.0
 _RECONNECT_BACKOFF: Final = BackoffOptions(base=0.5, cap=15.0)
 _log = structlog.get_logger(__name__)
@@ -46,7 +52,7 @@ class _Inbox:
         commands: The latest command on each topic, in the order of arrival.
         outdated_topics: The topics to publish again, or to delete if their device does not exist.
         has_home_assistant_started: Home Assistant has announced its start.
-        unknown_topic: The topic of the latest command for a switch that does not exist, or "".
+        unknown_topic: The topic of the latest command for a control that does not exist, or "".
         are_commands_due: The commands have waited for one update, so that those of one action are handled together.
     """
 
@@ -80,15 +86,16 @@ class Bridge:
         self._changed = threading.Condition()  # Guards the next four fields.
         self._has_work = False
         self._inbox = _Inbox()
-        self._switches: dict[str, tuple[HomeAssistantDevice, Switch]] = {}
-        """The device and the switch of each command topic."""
+        self._controls: dict[str, tuple[HomeAssistantDevice, Control]] = {}
+        """The device and the control of each command topic."""
         self._stored_topics_length = 0
         self._published: dict[str, str | None] = {}
         """The payload that the broker retains on each topic, or None if it must be published again."""
         self._last_commands: dict[str, dict[str, str]] = {}
         self._stale_since: float | None = None
         self._conflict = ""
-        self._active_at = self._clock.monotonic()
+        self._operator_warning = ""
+        self._active_at = self._lease_due_at = self._clock.monotonic()
         for informer in cache.informers():
             informer.add_handler(lambda _: self._wake(), name="home-assistant", direct=True)
 
@@ -121,7 +128,7 @@ class Bridge:
                 stop.wait(None, self._clock)
             except BrokerError as error:
                 _log.error("not connected to the MQTT broker", host=self._broker.host, reason=str(error))
-            self._published, self._inbox, self._switches, self._stored_topics_length = {}, _Inbox(), {}, 0
+            self._published, self._inbox, self._controls, self._stored_topics_length = {}, _Inbox(), {}, 0
             backoff.wait(stop)
 
     def _serve(self, connection: Connection, stop: StopSignal) -> None:
@@ -144,11 +151,13 @@ class Bridge:
     def _receive(self, topic: str, payload: bytes, retained: bool) -> None:  # noqa: FBT001 - a callback
         with self._changed:
             inbox = self._inbox
-            if topic in self._switches:
+            if topic in self._controls:
                 now = self._clock.monotonic()
-                command = Command.parse(*self._switches[topic], payload, retained=retained, received_at=now)
+                command = Command.parse(*self._controls[topic], payload, retained=retained, received_at=now)
                 if not command.problem:  # An invalid message does not replace a command.
-                    inbox.commands.pop(topic, None)
+                    # A short "Wake for" must not replace a longer one that is still waiting.
+                    earlier = inbox.commands.pop(topic, command)
+                    command = replace(command, duration=max(command.duration, earlier.duration))
                 inbox.commands.setdefault(topic, command)
             elif topic.endswith("/set"):
                 inbox.unknown_topic = topic
@@ -165,30 +174,35 @@ class Bridge:
 
     def _update(self, connection: Connection) -> None:
         topics = self._topics
-        devices = self._reader.read(snapshot_from_cache(self._cache, self._clock.now()))
-        switches = {
-            topics.command(device.id, switch): (device, switch)
+        if self._inbox.are_commands_due or self._clock.monotonic() >= self._lease_due_at:
+            # After an error, the last answer stands. A lasting error also makes the caches stale.
+            with suppress(ApiError), time_limit(self._clock, MAX_INTERVAL):
+                self._operator_warning = why_operator_stopped(self._runner.actor.client, self._clock)
+            self._lease_due_at = self._clock.monotonic() + _LEASE_INTERVAL
+        devices = self._reader.read(snapshot_from_cache(self._cache, self._clock.now()), self._operator_warning)
+        controls = {
+            topics.command(device.id, control): (device, control)
             for device in devices.values()
-            for switch in device.switches
+            for control in device.controls
         }
         with self._changed:
-            inbox, self._inbox, self._switches = self._inbox, _Inbox(), switches
+            inbox, self._inbox, self._controls = self._inbox, _Inbox(), controls
             if inbox.commands and not inbox.are_commands_due:
                 self._inbox, inbox.commands = _Inbox(inbox.commands, are_commands_due=True), {}
                 self._wake()
         if inbox.unknown_topic:
-            _log.warning("ignoring a command for an unknown switch", topic=sanitize_message(inbox.unknown_topic, 500))
+            _log.warning("ignoring a command for an unknown control", topic=sanitize_message(inbox.unknown_topic, 500))
         if inbox.has_home_assistant_started:
             self._published = dict.fromkeys(self._published)
         self._published |= dict.fromkeys(inbox.outdated_topics)
-        commands = [command for topic, command in inbox.commands.items() if topic in switches]
+        commands = [command for topic, command in inbox.commands.items() if topic in controls]
         if self._is_stale():
             if commands:
                 _log.warning("ignoring commands, because the API server is unreachable", count=len(commands))
             self._publish(connection, {topics.availability: OFFLINE})
             return
-        for command in reject_action_on_all_switches(commands, {switch for _, switch in switches.values()}):
-            result = self._runner.run(command)
+        for command in reject_action_on_all_switches(commands):
+            result = self._runner.run(command, self._operator_warning)
             self._last_commands[command.device.id] = {"result": result, "at": format_time(self._clock.now())}
         self._publish_devices(connection, devices)
 

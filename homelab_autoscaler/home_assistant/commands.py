@@ -1,7 +1,8 @@
-"""Executes the commands of the switches. Any client of the broker can send one, so they are untrusted."""
+"""Executes the commands of the controls. Any client of the broker can send one, so they are untrusted."""
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from http import HTTPStatus
@@ -16,18 +17,12 @@ from homelab_autoscaler.actions import freezes, modes, reclaims
 from homelab_autoscaler.actions.base import Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.lookup import list_slot_schedules
-from homelab_autoscaler.home_assistant.devices import (
-    MAX_KEEP_OFF_HOURS,
-    MAX_STATE_LENGTH,
-    Switch,
-    find_user_freeze,
-    is_kept_on,
-)
-from homelab_autoscaler.home_assistant.discovery import OFF, ON, SWITCH_NAMES
+from homelab_autoscaler.home_assistant.devices import MAX_STATE_LENGTH, OFF, ON, Control, find_user_freeze
+from homelab_autoscaler.home_assistant.discovery import CONTROLS
 from homelab_autoscaler.runtime import ApiError, TransportError
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
-from homelab_autoscaler.slot.requests import find_keep_off
+from homelab_autoscaler.slot.requests import Mode, current_mode, why_kept_off, why_unreadable
 
 if TYPE_CHECKING:
     from homelab_autoscaler.actions.base import Actor
@@ -36,64 +31,64 @@ if TYPE_CHECKING:
 MAX_COMMAND_AGE: Final = 15.0
 """Seconds for which a command may wait. After that, the user no longer expects it to take effect."""
 _ACTION_TIMEOUT: Final = 20.0
-_POSITIONS: Final = {ON.encode(): True, OFF.encode(): False}
+_SWITCHES: Final = frozenset({Control.RECLAIM, Control.FREEZE})
 _UNCHANGED: Final = "nothing to change"
-_UNKNOWN_RESULT: Final = "the API server did not confirm the command. Check the switch, and see the bridge's log"
+_OFF_NOT_OFFERED: Final = "the mode off is disabled. Set the Helm value homeAssistant.controls.modeOff=true"
+_UNKNOWN_RESULT: Final = "the API server did not confirm the command. Check the entity, and see the bridge's log"
 _log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """A message on the command topic of a switch.
+    """A message on the command topic of a control.
 
     Attributes:
-        device: The switch's device at the time of the message.
-        turn_on: The requested position, or None if the message is invalid.
-        problem: Why the message is invalid, or "".
+        device: The control's device at the time of the message.
         received_at: The monotonic time in seconds.
-        duration: How long to keep the machine off, if the message is a duration.
+        value: The mode, or the position of a switch.
+        duration: How long to wake the machine for.
+        problem: Why the message is invalid, or "".
     """
 
     device: HomeAssistantDevice
-    switch: Switch
-    turn_on: bool | None
-    problem: str
+    control: Control
     received_at: float
-    duration: timedelta | None = None
+    value: str = ""
+    duration: timedelta = timedelta()
+    problem: str = ""
 
     @classmethod
     def parse(
-        cls, device: HomeAssistantDevice, switch: Switch, payload: bytes, *, retained: bool, received_at: float
+        cls, device: HomeAssistantDevice, control: Control, payload: bytes, *, retained: bool, received_at: float
     ) -> Command:
         """Return the command in a message. The payload is never quoted, because it would reach logs and sensors."""
+        text, values = payload.decode(errors="replace"), (ON, OFF) if control in _SWITCHES else tuple(Mode)
         if retained:
             problem = "retained commands are ignored. Publish the command without the retain flag"
-        elif switch is Switch.KEEP_OFF and payload not in _POSITIONS:
-            if duration := _parse_duration(payload):
-                return cls(device, switch, turn_on=True, problem="", received_at=received_at, duration=duration)
-            problem = f"the payload must be {ON}, {OFF} or a duration from 1s to {MAX_KEEP_OFF_HOURS}h"
+        elif control is Control.WAKE_FOR:
+            with suppress(ValueError):
+                if timedelta(seconds=1) <= (duration := parse_duration(text)) <= modes.MAX_DURATION:
+                    return cls(device, control, received_at, duration=duration)
+            problem = f"the duration must be between 1 second and {modes.MAX_DURATION.days} days, such as 30m"
+        elif text in values:
+            return cls(device, control, received_at, text)
         else:
-            problem = "" if payload in _POSITIONS else f"the payload must be {ON} or {OFF}"
-        return cls(device, switch, None if problem else _POSITIONS[payload], problem, received_at)
+            problem = f"the payload must be {' or '.join(values)}"
+        return cls(device, control, received_at, problem=problem)
 
 
-def reject_action_on_all_switches(commands: list[Command], offered: set[Switch]) -> list[Command]:
-    """Return the commands. If every kind of switch got the same one, only those for "Keep on" stay valid.
+def reject_action_on_all_switches(commands: list[Command]) -> list[Command]:
+    """Return the commands. If both kinds of switch got the same one, it becomes invalid.
 
     An action on `entity_id: all` ignores categories, and each of its messages looks like a deliberate command.
     """
     positions = {
         position
-        for position in (True, False)
-        if len(offered) > 1 and offered == {command.switch for command in commands if command.turn_on is position}
+        for position in (ON, OFF)
+        if {command.control for command in commands if command.value == position} == _SWITCHES
     }
-    problem = "all switches got this command at once, as from `entity_id: all`. Operate this switch separately"
-    return [
-        replace(command, turn_on=None, problem=problem)
-        if command.turn_on in positions and command.switch is not Switch.KEEP_ON
-        else command
-        for command in commands
-    ]
+    problem = "Reclaim and Freeze got this command at once, as from `entity_id: all`. Operate them 2 seconds apart"
+    return [replace(command, problem=problem) if command.value in positions else command for command in commands]
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,10 +103,10 @@ class CommandRunner:
     actor: Actor
     freeze_duration: timedelta
 
-    def run(self, command: Command) -> str:
-        """Execute a command, and log and return the result for the user."""
+    def run(self, command: Command, operator_warning: str = "") -> str:
+        """Execute a command, and log and return the result for the user. A success begins with the warning."""
         target = command.device.target
-        log = _log.bind(namespace=target.namespace, name=target.name, switch=command.switch, turn_on=command.turn_on)
+        log = _log.bind(namespace=target.namespace, name=target.name, control=command.control, value=command.value)
         try:
             with time_limit(self.actor.clock, _ACTION_TIMEOUT):
                 outcome = self._execute(command)
@@ -119,13 +114,13 @@ class CommandRunner:
             log.warning("command not done", reason=str(error))
             verdict, detail = ("Failed", _UNKNOWN_RESULT) if _may_have_written(error) else ("Rejected", str(error))
         else:
-            lines = (*outcome.warnings, *([outcome.summary] if outcome.summary else outcome.messages))
-            verdict, detail = "Done", "; ".join(line.rstrip(".") for line in lines)
+            lines = (operator_warning, *outcome.warnings, *([outcome.summary] if outcome.summary else outcome.messages))
+            verdict, detail = "Done", "; ".join(line.rstrip(".") for line in lines if line)
             log.info("command done", result=detail)
-        return sanitize_message(f"{verdict} ({SWITCH_NAMES[command.switch]}): {detail}", MAX_STATE_LENGTH)
+        return sanitize_message(f"{verdict} ({CONTROLS[command.control]['name']}): {detail}", MAX_STATE_LENGTH)
 
     def _execute(self, command: Command) -> Outcome:
-        if command.turn_on is None:
+        if command.problem:
             raise ActionError(command.problem)
         if self.actor.clock.monotonic() - command.received_at > MAX_COMMAND_AGE:
             raise ActionError("the command waited too long for earlier commands. Try again")
@@ -134,30 +129,27 @@ class CommandRunner:
         if target.uid != cached.uid:
             raise ActionError(f"{target.name} has just been deleted and created again. Check it, and try again")
         if isinstance(target, Group):
-            return self._freeze(target, turn_on=command.turn_on)
+            return self._freeze(target, turn_on=command.value == ON)
         assert isinstance(target, Node)
-        if command.switch is Switch.KEEP_OFF:
-            return self._keep_off(target, command.duration, turn_on=command.turn_on)
-        action = self._keep_on if command.switch is Switch.KEEP_ON else self._reclaim
-        return action(target, turn_on=command.turn_on)
+        if command.control is Control.WAKE_FOR:
+            until = self.actor.clock.now().replace(microsecond=0) + command.duration
+            return modes.wake_until(self.actor, target, until)
+        if command.control is Control.MODE:
+            return self._set_mode(target, Mode(command.value), command.device)
+        return self._reclaim(target, turn_on=command.value == ON)
 
-    def _keep_off(self, slot: Node, duration: timedelta | None, *, turn_on: bool) -> Outcome:
-        now = self.actor.clock.now().replace(microsecond=0)
-        if duration is None and turn_on == (find_keep_off(slot, now) is not None):
-            return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a keep-off.
-        if turn_on:
-            return modes.set_off(self.actor, slot, now + duration if duration else None)
-        return modes.set_auto(self.actor, slot, ends_setup=False)
-
-    def _keep_on(self, slot: Node, *, turn_on: bool) -> Outcome:
-        # An action on an area also reaches this switch, and must not end a keep-off as `claim` does.
-        if turn_on and (record := find_keep_off(slot, self.actor.clock.now())):
-            raise ActionError(f"{slot.name} is {record.describe()}. Turn off the switch Keep off first")
-        if turn_on == is_kept_on(slot, self.actor.clock.now()):
-            return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a request.
-        if turn_on:
-            return modes.set_on(self.actor, slot, None)
-        return modes.set_auto(self.actor, slot, ends_setup=False)
+    def _set_mode(self, slot: Node, mode: Mode, device: HomeAssistantDevice) -> Outcome:
+        now = self.actor.clock.now()
+        current, _ = current_mode(slot, now)
+        if problem := why_unreadable(slot):
+            raise ActionError(problem)
+        if mode is current:
+            return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a mode.
+        if mode not in device.mode_options(current):
+            raise ActionError(why_kept_off(slot, now) or _OFF_NOT_OFFERED)
+        if mode is Mode.AUTO:
+            return modes.set_auto(self.actor, slot, ends_setup=False)
+        return (modes.set_on if mode is Mode.ON else modes.set_off)(self.actor, slot, None)
 
     def _reclaim(self, slot: Node, *, turn_on: bool) -> Outcome:
         existing = reclaims.find_reclaim(self.actor.client, slot)
@@ -174,14 +166,6 @@ class CommandRunner:
         if turn_on:
             return freezes.freeze(self.actor, group, now + self.freeze_duration)
         return freezes.unfreeze(self.actor, group)
-
-
-def _parse_duration(payload: bytes) -> timedelta | None:
-    try:
-        duration = parse_duration(payload.decode())
-    except ValueError:
-        return None
-    return duration if timedelta(seconds=1) <= duration <= modes.MAX_DURATION else None
 
 
 def _may_have_written(error: ActionError | ApiError) -> bool:

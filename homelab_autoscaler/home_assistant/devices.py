@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import timedelta
 from enum import StrEnum
-from math import ceil
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, NodeReclaim, SlotCondition
-from homelab_autoscaler.actions.modes import MAX_DURATION
+from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
-from homelab_autoscaler.slot.requests import Off, StoredRequests, find_keep_off
+from homelab_autoscaler.slot.requests import Mode, current_mode
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.pool import PoolReporter
 from homelab_autoscaler.views.requests import delay_lines, request_reports
@@ -34,14 +31,22 @@ WATCHED_KINDS: Final = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine)
 """The bridge watches these kinds and the Kubernetes nodes. It does not need, and cannot read, pods and Jobs."""
 MAX_STATE_LENGTH: Final = 255
 """Home Assistant ignores a longer state."""
-MAX_KEEP_OFF_HOURS: Final = MAX_DURATION // timedelta(hours=1)
+ON: Final = "ON"
+OFF: Final = "OFF"
+_IS_RUNNING: Final[dict[str | None, bool]] = {
+    DisplayStatus.OFF: False,
+    DisplayStatus.STARTING: True,
+    DisplayStatus.ON: True,
+    DisplayStatus.STOPPING: True,
+}
+"""Used while the power state is not observed, so that automations see no unknown state in a normal power cycle."""
 
 
-class Switch(StrEnum):
-    """A switch that an installation can offer."""
+class Control(StrEnum):
+    """An entity that sends commands. The installation decides which ones exist."""
 
-    KEEP_ON = "keep-on"
-    KEEP_OFF = "keep-off"
+    MODE = "mode"
+    WAKE_FOR = "wake-for"
     RECLAIM = "reclaim"
     FREEZE = "freeze"
 
@@ -53,16 +58,16 @@ class HomeAssistantDevice:
     Attributes:
         target: The machine's slot, or the pool's Group.
         sensors: The value of each sensor, or None if it is unknown.
-        switches: The position of each switch that the device has.
-        keep_off_hours: For how many more hours the machine is kept off, rounded up. None if there is no end.
+        controls: The state of each control that the device has.
+        offers_off: Whether the bridge may set and replace the mode off.
         requests: All requests for a machine, including those that are overruled.
         delays: What delays the machine's power-off.
     """
 
     target: Node | Group
     sensors: Mapping[str, str | float | None]
-    switches: Mapping[Switch, bool]
-    keep_off_hours: int | None = 0
+    controls: Mapping[Control, str]
+    offers_off: bool = False
     requests: Sequence[RequestReport] = ()
     delays: Sequence[Line] = ()
 
@@ -72,49 +77,63 @@ class HomeAssistantDevice:
         kind = "machine" if isinstance(self.target, Node) else "pool"
         return f"{kind}_{self.target.namespace}_{self.target.name.replace('.', '_')}"
 
+    def mode_options(self, current: str) -> tuple[Mode, ...]:
+        """Return the modes that a user can select. Home Assistant requires the current mode to be one of them."""
+        if self.offers_off:
+            return tuple(Mode)
+        return (Mode.OFF,) if current == Mode.OFF else (Mode.ON, Mode.AUTO)
+
 
 class DeviceReader:
     """Builds the devices from snapshots. Not thread-safe.
 
     Args:
         settings: The operator's settings.
-        switches: The switches that the installation offers.
+        controls: The controls that the installation offers.
+        offers_off: Whether the bridge may set and replace the mode off.
     """
 
-    def __init__(self, settings: Settings, switches: Collection[Switch]) -> None:
+    def __init__(self, settings: Settings, controls: Collection[Control], *, offers_off: bool = False) -> None:
         self._reporter = PoolReporter(settings, ScheduleStateCache())
-        self._switches = switches
+        self._controls = controls
+        self._offers_off = offers_off
         self._kwh_by_slot_uid: dict[str, float] = {}
 
-    def read(self, snapshot: PoolSnapshot) -> dict[str, HomeAssistantDevice]:
-        """Return the device of each slot and Group, by ID."""
+    def read(self, snapshot: PoolSnapshot, operator_warning: str = "") -> dict[str, HomeAssistantDevice]:
+        """Return the device of each slot and Group, by ID. `operator_warning` is "" while the operator runs."""
         report = self._reporter.report(snapshot)
         pools = {(pool.namespace, pool.name): pool for pool in report.groups}
         machines = {f"{machine.namespace}/{machine.name}": machine for machine in report.machines}
         devices = [self._pool(group, pools[group.namespace, group.name], snapshot.at) for group in snapshot.groups]
-        devices += [self._machine(machine, machines.get(machine.key)) for machine in group_by_slot(snapshot)]
+        devices += [
+            self._machine(machine, machines.get(machine.key), operator_warning) for machine in group_by_slot(snapshot)
+        ]
         for uid in self._kwh_by_slot_uid.keys() - {slot.uid for slot in snapshot.slots}:
             del self._kwh_by_slot_uid[uid]
         return {device.id: device for device in devices}
 
-    def _machine(self, machine: MachineObjects, report: MachineReport | None) -> HomeAssistantDevice:
+    def _machine(
+        self, machine: MachineObjects, report: MachineReport | None, operator_warning: str
+    ) -> HomeAssistantDevice:
         """Return a machine's device. `report` is None after an unexpected error, which must not remove the device."""
         slot = machine.slot
-        keep_off = find_keep_off(slot, machine.at)
-        switches = {Switch.KEEP_ON: is_kept_on(slot, machine.at), Switch.KEEP_OFF: keep_off is not None}
+        mode, until = current_mode(slot, machine.at)
+        # "Wake for" always shows 0, because a scene skips an entity that already has the requested value.
+        controls = {Control.MODE: mode.value, Control.WAKE_FOR: "0"}
         if is_reclaimable(slot, machine.schedules):
-            switches[Switch.RECLAIM] = machine.reclaim is not None and not machine.reclaim.deleting
+            controls[Control.RECLAIM] = ON if machine.reclaim and not machine.reclaim.deleting else OFF
         sensors = {
-            "running": _is_running(report) if report else None,
+            "running": (_IS_RUNNING.get(report.status) if report.on is None else report.on) if report else None,
             "status": report.status if report else None,
-            "reason": sanitize_message(report.message, MAX_STATE_LENGTH) if report else None,
+            "reason": sanitize_message(operator_warning or report.message, MAX_STATE_LENGTH) if report else None,
+            "mode_until": format_time(until) if until else None,
+            "operator": not operator_warning,
             "requests": sum(not request.overruled_by for request in slot.status.requests),
             "power": report.energy.watts if report else None,
             "energy": self._highest_total(slot, report.energy.kwh_total if report else None),
         }
-        hours = _hours_left(keep_off, machine.at)
         return HomeAssistantDevice(
-            slot, sensors, self._offered(switches), hours, request_reports(slot), delay_lines(slot)
+            slot, sensors, self._offered(controls), self._offers_off, request_reports(slot), delay_lines(slot)
         )
 
     def _pool(self, group: Group, report: GroupReport, now: datetime) -> HomeAssistantDevice:
@@ -124,10 +143,10 @@ class DeviceReader:
             "power": report.energy.watts,
             "frozen_until": format_time(freeze.until) if freeze and freeze.until else None,
         }
-        return HomeAssistantDevice(group, sensors, self._offered({Switch.FREEZE: freeze is not None}))
+        return HomeAssistantDevice(group, sensors, self._offered({Control.FREEZE: ON if freeze else OFF}))
 
-    def _offered(self, switches: Mapping[Switch, bool]) -> dict[Switch, bool]:
-        return {switch: is_on for switch, is_on in switches.items() if switch in self._switches}
+    def _offered(self, controls: Mapping[Control, str]) -> dict[Control, str]:
+        return {control: state for control, state in controls.items() if control in self._controls}
 
     def _highest_total(self, slot: Node, kwh: float | None) -> float | None:
         """Keep the total from decreasing, which Home Assistant may count as a new meter.
@@ -137,28 +156,6 @@ class DeviceReader:
         if kwh is not None:
             self._kwh_by_slot_uid[slot.uid] = max(round(kwh, 3), self._kwh_by_slot_uid.get(slot.uid, 0.0))
         return self._kwh_by_slot_uid.get(slot.uid)
-
-
-def _is_running(report: MachineReport) -> bool | None:
-    """Count a boot and a shutdown as running, so that automations see no unknown state in a normal power cycle."""
-    if report.on is not None or any(problem.condition == SlotCondition.POWER_UNKNOWN for problem in report.problems):
-        return report.on
-    if report.status in {DisplayStatus.STARTING, DisplayStatus.ON, DisplayStatus.STOPPING}:
-        return True
-    return False if report.status == DisplayStatus.OFF else None
-
-
-def _hours_left(keep_off: Off | None, now: datetime) -> int | None:
-    if keep_off is None:
-        return 0
-    hours = ceil((keep_off.until - now) / timedelta(hours=1)) if keep_off.until else None
-    return hours if hours is not None and hours <= MAX_KEEP_OFF_HOURS else None
-
-
-def is_kept_on(slot: Node, now: datetime) -> bool:
-    """Return whether the user's setting is *on*, even if something overrules it."""
-    on = StoredRequests.read(slot).on
-    return on is not None and not on.is_over(now)
 
 
 def find_user_freeze(group: Group, now: datetime) -> Freeze | None:

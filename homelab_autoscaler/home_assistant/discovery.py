@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import DisplayStatus, Node
 from homelab_autoscaler import package_version
-from homelab_autoscaler.home_assistant.devices import MAX_KEEP_OFF_HOURS, Switch
+from homelab_autoscaler.actions.modes import MAX_DURATION
+from homelab_autoscaler.home_assistant.devices import Control
 from homelab_autoscaler.views.base import to_json
-from homelab_autoscaler.views.power_off import is_wake_only
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -21,47 +22,43 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.home_assistant.devices import HomeAssistantDevice
 
-ON: Final = "ON"
-OFF: Final = "OFF"
 ONLINE: Final = "online"
 OFFLINE: Final = "offline"
-SWITCH_NAMES: Final = {
-    Switch.KEEP_ON: "Keep on",
-    Switch.KEEP_OFF: "Keep off",
-    Switch.RECLAIM: "Reclaim",
-    Switch.FREEZE: "Freeze",
+CONTROLS: Final[dict[Control, JsonObject]] = {
+    Control.MODE: {"platform": "select", "name": "Mode", "icon": "mdi:power-settings"},
+    Control.WAKE_FOR: {
+        "platform": "number",
+        "name": "Wake for",
+        "icon": "mdi:timer-outline",
+        "unit_of_measurement": "min",
+        "mode": "box",
+        "min": 0,
+        "max": MAX_DURATION // timedelta(minutes=1),
+        "command_template": "{{ value }}m",
+    },
+    Control.RECLAIM: {"platform": "switch", "name": "Reclaim", "icon": "mdi:account"},
+    Control.FREEZE: {"platform": "switch", "name": "Freeze", "icon": "mdi:snowflake"},
 }
 
 _ROOT: Final = "homelab-autoscaler"
 _ORIGIN: Final = {"name": "Homelab Autoscaler", "sw_version": package_version()}
-_SWITCH_OPTIONS: Final[dict[Switch, JsonObject]] = {
-    # Not a power symbol, because this switch is off while a pod or a schedule keeps the machine on.
-    Switch.KEEP_ON: {"icon": "mdi:pin"},
-    # Actions on an area, floor or device skip an entity with a category, and voice assistants do not get it.
-    Switch.KEEP_OFF: {"icon": "mdi:power-off", "entity_category": "config"},
-    Switch.RECLAIM: {"icon": "mdi:account", "entity_category": "config"},
-    Switch.FREEZE: {"icon": "mdi:snowflake", "entity_category": "config"},
+_REMOVED_ENTITIES: Final = {
+    **dict.fromkeys(("keep-on", "keep-off", "reclaim", "freeze"), "switch"),
+    "keep_off_hours": "number",
 }
-_REPLACED_KEYS: Final = {Switch.RECLAIM: "reclaim_config", Switch.FREEZE: "freeze_config"}
+"""The platform of each entity of an earlier version, by key."""
+_REPLACED_KEYS: Final = {Control.RECLAIM: "reclaim_config", Control.FREEZE: "freeze_config"}
 """These had no category in version 0.2.0. Home Assistant would keep the old entities exposed to voice assistants."""
-_KEEP_OFF_HOURS: Final = "keep_off_hours"
-_HOURS_OPTIONS: Final[JsonObject] = {
-    **_SWITCH_OPTIONS[Switch.KEEP_OFF],
-    "name": "Keep off for",
-    "unit_of_measurement": "h",
-    "mode": "box",
-    "min": 0,
-    "max": MAX_KEEP_OFF_HOURS,
-    "command_template": f"{{{{ value ~ 'h' if value else '{OFF}' }}}}",
+_IS_RUNNING: Final = {
+    "platform": "binary_sensor",
+    "device_class": "running",
+    "payload_on": "True",
+    "payload_off": "False",
 }
 _SENSORS: Final[dict[str, JsonObject]] = {
-    "running": {
-        "platform": "binary_sensor",
-        "name": "Running",
-        "device_class": "running",
-        "payload_on": "True",
-        "payload_off": "False",
-    },
+    "running": {"name": "Running", **_IS_RUNNING},
+    "operator": {"name": "Operator", **_IS_RUNNING},
+    "mode_until": {"name": "Mode until", "device_class": "timestamp"},
     "status": {"name": "Status", "icon": "mdi:server", "device_class": "enum", "options": list(DisplayStatus)},
     "reason": {"name": "Reason", "icon": "mdi:information-outline"},
     "requests": {
@@ -125,9 +122,9 @@ class Topics:
         """Return the topic with the values of all entities of a device."""
         return f"{_ROOT}/{self.cluster}/{device_id}/state"
 
-    def command(self, device_id: str = "+", switch: str = "+") -> str:
-        """Return the command topic of a switch."""
-        return f"{_ROOT}/{self.cluster}/{device_id}/{switch}/set"
+    def command(self, device_id: str = "+", control: str = "+") -> str:
+        """Return the command topic of a control."""
+        return f"{_ROOT}/{self.cluster}/{device_id}/{control}/set"
 
     def describes_own_device(self, topic: str) -> bool:
         """Return whether this is the discovery topic or the state topic of a device of this cluster."""
@@ -138,25 +135,22 @@ class Topics:
 def device_messages(
     topics: Topics, device: HomeAssistantDevice, last_command: Mapping[str, str | None] | None
 ) -> dict[str, str]:
-    """Return the payloads by topic. The state comes first, so that a new entity does not begin with an old one.
+    """Return the payloads by topic. The discovery message comes first, because the state may use its new options.
 
     Args:
         topics: The cluster's topics.
         device: The device.
         last_command: The `result` of the device's last command, and the time `at` which it ended.
     """
-    # A switch that is being removed still reads its key.
-    positions: dict[str, str | None] = dict.fromkeys(Switch)
-    positions |= {switch: ON if is_on else OFF for switch, is_on in device.switches.items()}
     state: JsonObject = {
         **device.sensors,
-        **positions,
+        # A control that is being removed still reads its key.
+        **{control: device.controls.get(control) for control in Control},
         "last_command": last_command or {"result": None, "at": None},
-        _KEEP_OFF_HOURS: device.keep_off_hours,
         "request_list": [to_json(entry) for entry in device.requests],
         "delay_list": [to_json(entry) for entry in device.delays],
     }
-    return {topics.state(device.id): json.dumps(state), topics.config(device.id): json.dumps(_config(topics, device))}
+    return {topics.config(device.id): json.dumps(_config(topics, device)), topics.state(device.id): json.dumps(state)}
 
 
 def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
@@ -164,30 +158,26 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
     is_machine = isinstance(target, Node)
     name = target.name if is_machine else f"Pool {target.name}"
 
-    def entity(platform: str, key: str, options: JsonObject) -> JsonObject:
+    def entity(key: str, options: JsonObject) -> JsonObject:
         template = f"{{{{ value_json['{key}'] }}}}"
-        return {"platform": platform, "unique_id": f"{identifier}/{key}", "value_template": template, **options}
+        return {"platform": "sensor", "unique_id": f"{identifier}/{key}", "value_template": template, **options}
 
-    components = {key: entity("sensor", key, _SENSORS[key]) for key in device.sensors}
+    components = {key: entity(key, _SENSORS[key]) for key in device.sensors}
     if "requests" in components:
         components["requests"]["json_attributes_topic"] = topics.state(device.id)
     # A component that has only a platform removes its entity. Leaving the component out would keep the entity.
-    components |= {key: {"platform": "switch"} for key in (*Switch, *_REPLACED_KEYS.values())}
+    components |= {key: {"platform": platform} for key, platform in _REMOVED_ENTITIES.items()}
+    components |= {_REPLACED_KEYS.get(key, key): {"platform": CONTROLS[key]["platform"]} for key in Control}
     components["last_command"] = {"platform": "sensor"}
-    for switch in device.switches:
-        command_topic = topics.command(device.id, switch)
-        options = {"name": SWITCH_NAMES[switch], "command_topic": command_topic, **_SWITCH_OPTIONS[switch]}
-        if key := _REPLACED_KEYS.get(switch):  # Reuse the old entity's ID, so that automations keep working.
-            options |= {"unique_id": f"{identifier}/{key}", "default_entity_id": f"switch.{name}_{switch}"}
-        components[key or switch] = entity("switch", switch, options)
-    components[_KEEP_OFF_HOURS] = {"platform": "number"}
-    if Switch.KEEP_OFF in device.switches:
-        options = {**_HOURS_OPTIONS, "command_topic": topics.command(device.id, Switch.KEEP_OFF)}
-        components[_KEEP_OFF_HOURS] = entity("number", _KEEP_OFF_HOURS, options)
-        if isinstance(target, Node) and is_wake_only(target):
-            components[Switch.KEEP_OFF] |= {"name": "Do not wake", "icon": "mdi:sleep"}
-            components[_KEEP_OFF_HOURS] |= {"name": "Do not wake for", "icon": "mdi:sleep"}
-    if device.switches:
+    for control, state in device.controls.items():
+        # Actions on an area, floor or device skip an entity with a category, and voice assistants do not get it.
+        options: JsonObject = {"entity_category": "config", "command_topic": topics.command(device.id, control)}
+        if key := _REPLACED_KEYS.get(control):  # Reuse the old entity's ID, so that automations keep working.
+            options |= {"unique_id": f"{identifier}/{key}", "default_entity_id": f"switch.{name}_{control}"}
+        if control is Control.MODE:
+            options["options"] = device.mode_options(state)
+        components[key or control] = entity(control, CONTROLS[control] | options)
+    if device.controls:
         options = {
             "name": "Last command",
             "icon": "mdi:message-text-outline",
@@ -196,7 +186,7 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
             "json_attributes_topic": topics.state(device.id),
             "json_attributes_template": "{{ {'at': value_json.last_command.at} | tojson }}",
         }
-        components["last_command"] = entity("sensor", "last_command", options)
+        components["last_command"] = entity("last_command", options)
     return {
         "device": {
             "identifiers": [identifier],

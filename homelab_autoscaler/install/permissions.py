@@ -286,11 +286,11 @@ ACTION_READ_PERMISSIONS: Final = (
     ),
 )
 """Needed by a ServiceAccount that runs any action. `policies/action_accounts.py` limits the writes below to fields."""
-CLAIM_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("patch",), "on; auto"),)
+MODE_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("patch",), "on; auto"),)
 KEEP_OFF_PERMISSIONS: Final = (
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("keep-off", "patch"), "on; off; auto"),
 )
-RECLAIM_PERMISSIONS: Final = (
+REMODE_PERMISSIONS: Final = (
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims", ("create", "delete", "reclaim"), "reclaim; return"),
     Permission(
         PermissionScope.POOLS, _SCHEDULE_GROUP, "scheduledmachines", ("patch",), "enable after a return; extend; skip"
@@ -305,7 +305,7 @@ WEB_TOKEN_SECONDS: Final = 600
 WEB_ACCOUNT_PERMISSIONS: Final = (
     *ACTION_READ_PERMISSIONS,
     *KEEP_OFF_PERMISSIONS,
-    *RECLAIM_PERMISSIONS,
+    *REMODE_PERMISSIONS,
     *FREEZE_PERMISSIONS,
 )
 FORWARD_AUTH_PERMISSIONS: Final = (
@@ -321,12 +321,12 @@ HOME_ASSISTANT_CLUSTER_PERMISSIONS: Final = (
 )
 HOME_ASSISTANT_POOL_PERMISSIONS: Final = {
     "read": tuple(replace(entry, verbs=(*entry.verbs, "watch")) for entry in ACTION_READ_PERMISSIONS),
-    "keep-on": CLAIM_PERMISSIONS,
-    "keep-off": KEEP_OFF_PERMISSIONS,
-    "reclaim": RECLAIM_PERMISSIONS,
+    "mode": MODE_PERMISSIONS,
+    "mode-off": KEEP_OFF_PERMISSIONS,
+    "reclaim": REMODE_PERMISSIONS,
     "freeze": FREEZE_PERMISSIONS,
 }
-"""By the suffix of the role's name. Each switch has its own role, so that an installation can leave it out."""
+"""By the suffix of the role's name. Each control has its own role, so that an installation can leave it out."""
 
 ACTION_ACCOUNTS: Final = (HOME_ASSISTANT_ACCOUNT, WEB_ACCOUNT)
 """The optional ServiceAccounts that run actions. An admission policy of the same name limits each."""

@@ -46,7 +46,7 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 rules:
@@ -60,13 +60,13 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode
 subjects:
 - kind: ServiceAccount
   name: homelab-autoscaler-home-assistant
@@ -75,7 +75,7 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode-off
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 rules:
@@ -90,13 +90,13 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode-off
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode-off
 subjects:
 - kind: ServiceAccount
   name: homelab-autoscaler-home-assistant

@@ -80,10 +80,11 @@ spec:
             - home-assistant
             - --namespace=homelab-pools
             - --broker=mqtt://mqtt.example
-            - --switch=keep-on
-            - --switch=keep-off
-            - --switch=reclaim
-            - --switch=freeze
+            - --control=mode
+            - --control=wake-for
+            - --mode-off
+            - --control=reclaim
+            - --control=freeze
             - --freeze-duration=4h
             - --discovery-prefix=homeassistant
             - --credentials=/etc/mqtt

@@ -86,7 +86,7 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode
   namespace: homelab-pools
   labels:
     app.kubernetes.io/name: homelab-autoscaler
@@ -101,14 +101,14 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode
   namespace: homelab-pools
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode
 subjects:
 - kind: ServiceAccount
   name: homelab-autoscaler-home-assistant
@@ -117,7 +117,7 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode-off
   namespace: homelab-pools
   labels:
     app.kubernetes.io/name: homelab-autoscaler
@@ -133,14 +133,14 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode-off
   namespace: homelab-pools
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode-off
 subjects:
 - kind: ServiceAccount
   name: homelab-autoscaler-home-assistant

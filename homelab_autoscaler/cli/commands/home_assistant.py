@@ -27,7 +27,7 @@ from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.controllers.transforms import trim_node
 from homelab_autoscaler.home_assistant.commands import CommandRunner
-from homelab_autoscaler.home_assistant.devices import WATCHED_KINDS, DeviceReader, Switch
+from homelab_autoscaler.home_assistant.devices import WATCHED_KINDS, Control, DeviceReader
 from homelab_autoscaler.home_assistant.discovery import Topics
 from homelab_autoscaler.runtime import Cache, StopSignal
 from homelab_autoscaler.runtime.health import HealthChecks
@@ -63,9 +63,14 @@ def home_assistant(
             help="A directory with the files `username`, `password` and `ca.crt`. Each is optional.",
         ),
     ] = None,
-    switch: Annotated[
-        list[Switch] | None, typer.Option(help="A switch to offer. Repeatable.", show_default="only sensors")
+    control: Annotated[
+        list[Control] | None,
+        typer.Option(help="A control to offer: mode, wake-for, reclaim or freeze. Repeatable.", show_default="none"),
     ] = None,
+    mode_off: Annotated[
+        bool, typer.Option("--mode-off", help="Let the control `mode` set and replace off. Needs the verb `keep-off`.")
+    ] = False,
+    switch: Annotated[str, typer.Option(hidden=True)] = "",
     freeze_duration: Annotated[
         str, typer.Option(metavar="DURATION", help="How long the freeze switch freezes a pool. At most 7 days.")
     ] = "4h",
@@ -90,12 +95,14 @@ def home_assistant(
     """Show machines and pools in Home Assistant, through an MQTT broker.
 
     The Helm chart runs this command if you set `homeAssistant.broker`. Every client that may publish to the broker can
-    operate the switches.
+    use the controls.
 
     Examples:
-        # Offer sensors and the switch that keeps a machine on
-        homelab-autoscaler home-assistant --broker mqtt://mqtt.lan --switch keep-on
+        # Offer sensors and the modes on and auto
+        homelab-autoscaler home-assistant --broker mqtt://mqtt.lan --control mode
     """
+    if switch:
+        raise UsageError("--switch is now --control. Replace keep-on with mode, and --switch=keep-off with --mode-off.")
     try:  # The help and the reference pages must work without the optional library.
         from homelab_autoscaler.home_assistant.bridge import Bridge  # noqa: PLC0415
         from homelab_autoscaler.home_assistant.broker import Broker  # noqa: PLC0415
@@ -124,7 +131,7 @@ def home_assistant(
             cache,
             Broker(*address, credentials),
             Topics(cluster_name or cluster_uid[:8], discovery_prefix, cluster_uid),
-            DeviceReader(settings, switch or ()),
+            DeviceReader(settings, control or (), offers_off=mode_off),
             CommandRunner(Actor(cluster.client, cluster.clock, ACTOR_NAME), duration),
         )
         _run(bridge, cache, health_address)

@@ -15,7 +15,7 @@ automountServiceAccountToken: false
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.freeze }}
+{{- if .Values.homeAssistant.controls.freeze }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -39,7 +39,7 @@ rules:
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.keepOff }}
+{{- if .Values.homeAssistant.controls.mode }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -49,7 +49,31 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode
+  namespace: '{{ .Values.pools.namespace }}'
+rules:
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodes
+    verbs:
+      - patch
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if .Values.homeAssistant.broker }}
+{{- if .Values.rbac.create }}
+{{- if (and .Values.homeAssistant.controls.mode .Values.homeAssistant.controls.modeOff) }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-home-assistant-mode-off
   namespace: '{{ .Values.pools.namespace }}'
 rules:
   - apiGroups:
@@ -58,30 +82,6 @@ rules:
       - nodes
     verbs:
       - keep-off
-      - patch
-{{- end }}
-{{- end }}
-{{- end }}
-{{- if .Values.homeAssistant.broker }}
-{{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.keepOn }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  labels:
-    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
-    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-  name: homelab-autoscaler-home-assistant-keep-on
-  namespace: '{{ .Values.pools.namespace }}'
-rules:
-  - apiGroups:
-      - infra.homecluster.dev
-    resources:
-      - nodes
-    verbs:
       - patch
 {{- end }}
 {{- end }}
@@ -123,7 +123,7 @@ rules:
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.reclaim }}
+{{- if .Values.homeAssistant.controls.reclaim }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -185,7 +185,7 @@ rules:
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.freeze }}
+{{- if .Values.homeAssistant.controls.freeze }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -210,7 +210,7 @@ subjects:
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.keepOff }}
+{{- if .Values.homeAssistant.controls.mode }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -220,12 +220,12 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode
   namespace: '{{ .Values.pools.namespace }}'
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode
 subjects:
   - kind: ServiceAccount
     name: homelab-autoscaler-home-assistant
@@ -235,7 +235,7 @@ subjects:
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.keepOn }}
+{{- if (and .Values.homeAssistant.controls.mode .Values.homeAssistant.controls.modeOff) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -245,12 +245,12 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode-off
   namespace: '{{ .Values.pools.namespace }}'
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode-off
 subjects:
   - kind: ServiceAccount
     name: homelab-autoscaler-home-assistant
@@ -283,7 +283,7 @@ subjects:
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.reclaim }}
+{{- if .Values.homeAssistant.controls.reclaim }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -374,17 +374,20 @@ spec:
             - '--namespace={{ .Values.pools.namespace }}'
             {{- end }}
             - '--broker={{ .Values.homeAssistant.broker }}'
-            {{- if .Values.homeAssistant.switches.keepOn }}
-            - --switch=keep-on
+            {{- if .Values.homeAssistant.controls.mode }}
+            - --control=mode
             {{- end }}
-            {{- if .Values.homeAssistant.switches.keepOff }}
-            - --switch=keep-off
+            {{- if .Values.homeAssistant.controls.mode }}
+            - --control=wake-for
             {{- end }}
-            {{- if .Values.homeAssistant.switches.reclaim }}
-            - --switch=reclaim
+            {{- if (and .Values.homeAssistant.controls.mode .Values.homeAssistant.controls.modeOff) }}
+            - --mode-off
             {{- end }}
-            {{- if .Values.homeAssistant.switches.freeze }}
-            - --switch=freeze
+            {{- if .Values.homeAssistant.controls.reclaim }}
+            - --control=reclaim
+            {{- end }}
+            {{- if .Values.homeAssistant.controls.freeze }}
+            - --control=freeze
             {{- end }}
             - '--freeze-duration={{ .Values.homeAssistant.freezeDuration }}'
             - '--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}'
@@ -576,7 +579,7 @@ spec:
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.allNamespaces.enabled }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.freeze }}
+{{- if .Values.homeAssistant.controls.freeze }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -601,7 +604,7 @@ rules:
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.allNamespaces.enabled }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.keepOff }}
+{{- if .Values.homeAssistant.controls.mode }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -611,14 +614,13 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode
 rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
       - nodes
     verbs:
-      - keep-off
       - patch
 {{- end }}
 {{- end }}
@@ -627,7 +629,7 @@ rules:
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.allNamespaces.enabled }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.keepOn }}
+{{- if (and .Values.homeAssistant.controls.mode .Values.homeAssistant.controls.modeOff) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -637,13 +639,14 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode-off
 rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
       - nodes
     verbs:
+      - keep-off
       - patch
 {{- end }}
 {{- end }}
@@ -688,7 +691,7 @@ rules:
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.allNamespaces.enabled }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.reclaim }}
+{{- if .Values.homeAssistant.controls.reclaim }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -721,7 +724,7 @@ rules:
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.allNamespaces.enabled }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.freeze }}
+{{- if .Values.homeAssistant.controls.freeze }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -747,7 +750,7 @@ subjects:
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.allNamespaces.enabled }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.keepOff }}
+{{- if .Values.homeAssistant.controls.mode }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -757,11 +760,11 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: homelab-autoscaler-home-assistant-keep-off
+  name: homelab-autoscaler-home-assistant-mode
 subjects:
   - kind: ServiceAccount
     name: homelab-autoscaler-home-assistant
@@ -773,7 +776,7 @@ subjects:
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.allNamespaces.enabled }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.keepOn }}
+{{- if (and .Values.homeAssistant.controls.mode .Values.homeAssistant.controls.modeOff) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -783,11 +786,11 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode-off
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: homelab-autoscaler-home-assistant-keep-on
+  name: homelab-autoscaler-home-assistant-mode-off
 subjects:
   - kind: ServiceAccount
     name: homelab-autoscaler-home-assistant
@@ -823,7 +826,7 @@ subjects:
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.allNamespaces.enabled }}
 {{- if .Values.rbac.create }}
-{{- if .Values.homeAssistant.switches.reclaim }}
+{{- if .Values.homeAssistant.controls.reclaim }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
