@@ -313,6 +313,7 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         (f"{HTTP_ROUTE},{GATEWAY}", "or set webUI.plaintext=true"),
         (f"{HTTP_ROUTE},{GATEWAY},webUI.plaintext=true,webUI.httpRoute.caConfigMap=ca", "Remove one of the two"),
         ("homeAssistant.broker=mqtt://user:password@mqtt.lan", "homeAssistant/broker"),
+        ("homeAssistant.switches.keepOff=false", "now homeAssistant.controls.* keepOff is now modeOff"),
         ("image.tag=1234567", "want string"),
         ("dryRun=true", "dryRun"),
         ("allNamespaces.namespaces={attic}", "Set allNamespaces.enabled"),
@@ -385,27 +386,30 @@ def test_reverse_proxies_are_told_to_use_tls_and_which_ca_to_trust():
 
 @pytest.mark.parametrize("all_namespaces", [False, True])
 @pytest.mark.parametrize(
-    ("disabled", "switches", "writable"),
+    ("disabled", "controls", "writable"),
     [
-        (["reclaim"], ["keep-on", "keep-off", "freeze"], {"nodes", "groups"}),
-        (["keepOn", "keepOff", "freeze"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
-        (["keepOn", "keepOff", "reclaim", "freeze"], [], set()),
+        (["reclaim"], ["mode", "wake-for", "--mode-off", "freeze"], {"nodes", "groups"}),
+        (["modeOff", "reclaim", "freeze"], ["mode", "wake-for"], {"nodes"}),
+        (["mode", "freeze"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
+        (["mode", "modeOff", "reclaim", "freeze"], [], set()),
     ],
 )
-def test_home_assistant_may_write_only_for_its_enabled_switches(render, all_namespaces, disabled, switches, writable):
-    values = [f"homeAssistant.switches.{name}=false" for name in disabled]
+def test_home_assistant_may_write_only_for_its_enabled_controls(render, all_namespaces, disabled, controls, writable):
+    values = [f"homeAssistant.controls.{name}=false" for name in disabled]
     manifests = objects(*render("homeAssistant.broker=mqtt://a", f"allNamespaces.enabled={all_namespaces}", *values))
     (container,) = manifests["Deployment", OPERATOR_NAMESPACE, HOME_ASSISTANT_ACCOUNT]["spec"]["template"]["spec"][
         "containers"
     ]
-    assert [flag.partition("=")[2] for flag in container["args"] if flag.startswith("--switch")] == switches
-    written = {
-        (namespace, resource)
+    flags = [flag for flag in container["args"] if flag.startswith(("--control", "--mode-off"))]
+    assert [flag.removeprefix("--control=") for flag in flags] == controls
+    rules = [
+        (namespace, rule)
         for (_, namespace, _), body in manifests.items()
         if any(subject["name"] == HOME_ASSISTANT_ACCOUNT for subject in body.get("subjects", ()))
         for rule in manifests[body["roleRef"]["kind"], namespace, body["roleRef"]["name"]]["rules"]
         if set(rule["verbs"]) - {"get", "list", "watch"}
-        for resource in rule["resources"]
-    }
+    ]
+    assert any("keep-off" in rule["verbs"] for _, rule in rules) == ("--mode-off" in controls)
+    written = {(namespace, resource) for namespace, rule in rules for resource in rule["resources"]}
     scopes = [POOLS_NAMESPACE, None] if all_namespaces else [POOLS_NAMESPACE]
     assert written == {(scope, resource) for scope in scopes for resource in writable}

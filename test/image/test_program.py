@@ -225,7 +225,7 @@ def test_home_assistant_bridge_connects_with_tls_and_executes_a_command(program,
             credentials = program.write_file(f"mqtt-broker/{key}", value).parent
         kubeconfig = kubectl("config", "view", "--flatten", kubeconfig=world.kubeconfig).stdout
         command = [
-            *("homelab-autoscaler", "home-assistant", f"--namespace={pool.namespace}", "--switch=freeze"),
+            *("homelab-autoscaler", "home-assistant", f"--namespace={pool.namespace}", "--control=freeze"),
             *(f"--broker=mqtts://127.0.0.1:{broker.secure_port}", f"--credentials={credentials}"),
             f"--kubeconfig={program.write_file('bridge-kubeconfig', kubeconfig)}",
         ]

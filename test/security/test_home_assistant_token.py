@@ -1,15 +1,15 @@
 """The Home Assistant bridge with exactly its roles and its admission policy, and an attacker who has its token."""
 
 import pytest
-from home_assistant_bridge import ALL_SWITCHES, BridgeProcess, DocumentedBroker, Observer
+from home_assistant_bridge import ALL_CONTROLS, BridgeProcess, DocumentedBroker, Observer
 from installed.cluster import OPERATOR_NAMESPACE, ROOT
 from yaml import CSafeLoader, load_all
 
 from homelab_api import names
-from homelab_api.core import Job, Pod, Secret
+from homelab_api.core import Job, Lease, Pod, Secret
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, LEADER_LEASE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.requests import StoredRequests
 
@@ -35,11 +35,11 @@ def create_schedule(pool, slot):
 
 
 @pytest.mark.usefixtures("token", "operator")
-def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_path):
+def test_every_control_works_with_the_roles_and_the_policy(cluster, pool, tmp_path):
     pool.client.create_json(Group, {"metadata": {"name": "bridged"}, "spec": {}}, pool.namespace)
     server, desk = (cluster.add_machine(pool, f"bridged-{name}") for name in ("server", "desk"))
     create_schedule(pool, desk)
-    flags = (f"--namespace={pool.namespace}", *ALL_SWITCHES)
+    flags = (f"--namespace={pool.namespace}", *ALL_CONTROLS)
 
     def is_enabled():
         return pool.client.get(ScheduledMachine, desk, pool.namespace).spec.is_enabled
@@ -49,18 +49,14 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
         Observer(broker) as home,
         BridgeProcess(tmp_path, broker, cluster.kubeconfig_of(USER), *flags) as bridge,
     ):
-        home.send(server, "keep-on", "ON", "Done")
-        home.until_state(server, status="Ready", keep_on="ON")
-        home.send(server, "keep-on", "OFF", "released")
-        home.until_state(server, status="Off", keep_on="OFF")
+        home.send(server, "wake-for", "30m", "is set to on")
+        home.until_state(server, status="On", mode="on")
+        home.send(server, "mode", "off", "is set to off")
+        home.until_state(server, status="Off", mode="off")
+        home.send(server, "mode", "auto", "is set to auto")
         assert cluster.commands(server) == ["on", "off"]
 
-        home.send(server, "keep-off", "2h", "is kept off until")
-        home.until_state(server, keep_off="ON")
-        home.send(server, "keep-off", "OFF", "is no longer kept off")
-
-        home.until_state(desk, status="Ready", keep_on="OFF")
-        home.send(desk, "keep-on", "OFF", "nothing to change")
+        home.until_state(desk, status="On", mode="auto")
         home.send(desk, "reclaim", "ON", "reclaimed")
         pool.until("the schedule is disabled", lambda: not is_enabled())
         home.send(desk, "reclaim", "OFF", "returned")
@@ -72,8 +68,14 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
     pool.client.delete(ScheduledMachine, desk, pool.namespace)
 
 
+def test_token_reads_the_leader_lease_but_no_other(token):
+    token.list(Lease, field_selector=f"metadata.name={LEADER_LEASE}")
+    with pytest.raises(ForbiddenError):
+        token.list(Lease)
+
+
 @pytest.mark.usefixtures("webhook_down")
-def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
+def test_token_can_do_only_what_the_controls_do(cluster, pool, token):
     namespace, slot = pool.namespace, "bridge-target"
     pool.create_slot(slot, slot)
     foreign = pool.create_claim(slot, Call.INCREASE_SIZE)

@@ -15,7 +15,7 @@ from homelab_autoscaler.power.transport.mqtt_client import close_client, new_cli
 
 GUIDE = "guides/home-assistant.md"
 PASSWORDS = {"homelab-autoscaler": "s3cret-pw-7", "home-assistant": "ha", "zigbee2mqtt": "z2m"}
-ALL_SWITCHES = ("--switch=keep-on", "--switch=keep-off", "--switch=reclaim", "--switch=freeze")
+ALL_CONTROLS = ("--control=mode", "--control=wake-for", "--control=reclaim", "--control=freeze", "--mode-off")
 _TIMEOUT = 90
 
 
@@ -82,7 +82,7 @@ class Observer:
     Attributes:
         retained: The retained payload of each topic.
         history: The topic and payload of each retained message, in order.
-        commands: The switch of each command, in order.
+        commands: The control of each command, in order.
     """
 
     def __init__(self, broker, user="home-assistant"):
@@ -139,15 +139,14 @@ class Observer:
         return json.loads(retained.get(config["state_topic"], "{}"))
 
     def until_state(self, name, **values):
-        expected = {key.replace("keep_o", "keep-o"): value for key, value in values.items()}
-        self.until(lambda: (state := self.state(name)) and expected.items() <= state.items())
+        self.until(lambda: (state := self.state(name)) and values.items() <= state.items())
 
-    def command_topic(self, name, switch):
+    def command_topic(self, name, control):
         self.until(lambda: self.state(name))
         topics = (entity.get("command_topic", "") for entity in self.devices()[name]["components"].values())
-        return next(topic for topic in topics if topic.endswith(f"/{switch}/set"))
+        return next(topic for topic in topics if topic.endswith(f"/{control}/set"))
 
-    def send(self, name, switch, payload, result, *, retain=False):
+    def send(self, name, control, payload, result, *, retain=False):
         """Send a command, and wait until the device reports a result that contains `result`."""
-        self.publish(self.command_topic(name, switch), payload, retain=retain)
+        self.publish(self.command_topic(name, control), payload, retain=retain)
         self.until(lambda: result in (self.state(name).get("last_command", {}).get("result") or ""))

@@ -30,11 +30,11 @@ def test_installed_bridge_powers_a_machine_on_and_off(broker, pool, installation
     deployment = f"/apis/apps/v1/namespaces/{OPERATOR_NAMESPACE}/deployments/{HOME_ASSISTANT_ACCOUNT}"
     cluster.until("the bridge is ready", lambda: cluster.get(deployment).get("status", {}).get("readyReplicas"))
     with Observer(broker) as home:
-        home.send(machine.name, "keep-on", "ON", "Done")
+        home.send(machine.name, "mode", "on", "is set to on")
         assert pool.until_ready(machine)["spec"]["requestedBy"] == "Home Assistant"
-        home.until_state(machine.name, status="Ready", keep_on="ON")
+        home.until_state(machine.name, status="On", mode="on", operator=True)
         installation.doctor()
-        home.send(machine.name, "keep-on", "OFF", "released")
+        home.send(machine.name, "mode", "auto", "is set to auto")
         pool.until_off(machine)
         assert pool.commands(machine) == ["on", "off"]
         installation.scale(HOME_ASSISTANT_ACCOUNT, 0)

@@ -20,7 +20,7 @@ from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.redaction import ReportRedactor
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.home_assistant.commands import Command, CommandRunner
-from homelab_autoscaler.home_assistant.devices import DeviceReader, Switch
+from homelab_autoscaler.home_assistant.devices import Control, DeviceReader
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -64,7 +64,7 @@ def web_offers(cluster):
 
 
 def device(cluster):
-    return DeviceReader(cluster.settings, set(Switch)).read(pool_snapshot(cluster))["machine_lab_m"]
+    return DeviceReader(cluster.settings, set(Control), offers_off=True).read(pool_snapshot(cluster))["machine_lab_m"]
 
 
 def doctor(cluster, name="m"):
@@ -252,7 +252,6 @@ def test_all_surfaces_describe_the_state_without_a_node(cluster, state):
         }
         assert not metrics["slot_in_use_since_timestamp_seconds"]
         assert DEDUPE_SECONDS_BY_REASON.keys().isdisjoint(cluster.reasons())
-        assert "Keep off" not in str(device_messages(Topics("home", "ha", "uid"), device(cluster), None))
 
 
 @pytest.mark.exhaustive
@@ -261,7 +260,7 @@ def test_home_assistant_powers_off_unclaimed_machine_without_check(cluster):
     cluster.press_power_button()
     cluster.run(130)
     runner = CommandRunner(Actor(cluster.client, cluster.clock), timedelta(hours=1))
-    command = Command.parse(device(cluster), Switch.KEEP_OFF, b"ON", retained=False, received_at=cluster.seconds)
+    command = Command.parse(device(cluster), Control.MODE, b"off", retained=False, received_at=cluster.seconds)
     result = runner.run(command)
     assert result.startswith("Done")
     assert not NODE_WORDS.search(result)

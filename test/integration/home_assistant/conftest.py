@@ -3,7 +3,7 @@ import contextlib
 import pytest
 from harness.cluster import HarnessCluster
 from harness.single_machine import SingleMachineHarness
-from home_assistant_bridge import ALL_SWITCHES, BridgeProcess, DocumentedBroker
+from home_assistant_bridge import ALL_CONTROLS, BridgeProcess, DocumentedBroker
 
 
 @pytest.fixture(scope="module")
@@ -31,8 +31,8 @@ def start_bridge(lab, broker, tmp_path):
     """A function that starts a bridge for the pool's namespace."""
     with contextlib.ExitStack() as stack:
 
-        def start(*flags, switches=ALL_SWITCHES):
-            flags = (f"--namespace={lab.pool.namespace}", *switches, *flags)
+        def start(*flags, controls=ALL_CONTROLS):
+            flags = (f"--namespace={lab.pool.namespace}", *controls, *flags)
             return stack.enter_context(BridgeProcess(tmp_path, broker, lab.world.kubeconfig, *flags))
 
         yield start

@@ -55,27 +55,27 @@ def probe(port, path):
         connection.close()
 
 
-def test_switches_boot_reclaim_freeze_and_release_a_machine(lab, home, start_bridge):
+def test_controls_boot_reclaim_freeze_and_release_a_machine(lab, home, start_bridge):
     machine, client, namespace = lab.machine, lab.pool.client, lab.pool.namespace
     start_bridge("--freeze-duration=90m")
     lab.manager()
-    home.until_state(machine, status="Off", reason="not claimed", power=2, keep_on="OFF", reclaim="OFF")
+    home.until_state(machine, status="Off", reason="not requested", power=2, mode="auto", reclaim="OFF")
 
     home.send(POOL, "freeze", "ON", "frozen until")
     home.until_state(POOL, freeze="ON")
     freeze = Freeze.read(client.get(Group, "pool", namespace))
     assert (freeze.reason, round((freeze.until - freeze.since) / timedelta(minutes=1))) == ("by Home Assistant", 90)
     home.send(POOL, "freeze", "ON", "nothing to change")
-    home.send(machine, "keep-on", "ON", "is frozen")
-    home.send(machine, "keep-on", "ON", "nothing to change")
+    home.send(machine, "mode", "on", "is frozen")
+    home.send(machine, "mode", "on", "nothing to change")
     assert (kept_on(lab.pool), lab.commands) == ([machine], [])
 
     home.send(POOL, "freeze", "OFF", "unfrozen")
-    reason = "requested by a user (Home Assistant), until it is released"
-    home.until_state(machine, status="Ready", reason=reason, requests=1, power=3600, keep_on="ON")
+    reason = "requested by a user (Home Assistant), until its mode is changed"
+    home.until_state(machine, status="On", reason=reason, requests=1, power=3600, mode="on")
     home.until_state(POOL, machines_on=1, power=3600, freeze="OFF", frozen_until=None)
-    home.send(machine, "keep-on", "OFF", "released")
-    home.until_state(machine, status="Off", keep_on="OFF")
+    home.send(machine, "mode", "auto", "is set to auto")
+    home.until_state(machine, status="Off", mode="auto")
 
     home.send(machine, "reclaim", "ON", "reclaimed")
     home.until_state(machine, status="Reclaimed", reclaim="ON")
@@ -92,40 +92,49 @@ def test_bad_commands_change_nothing(lab, broker, home, start_bridge):
     claim = lab.pool.create_claim("server")
     home.publish(f"{base}{machine}/reclaim/set", "ON", retain=True)
     bridge = start_bridge("--cluster-name=home")
-    topic = home.command_topic(machine, "keep-on")
-    assert topic == f"{base}{machine}/keep-on/set"
+    topic = home.command_topic(machine, "mode")
+    assert topic == f"{base}{machine}/mode/set"
 
-    home.send(machine, "keep-on", "ON", "Rejected (Keep on): retained commands are ignored", retain=True)
-    for payload in ("on", "", " ON", '{"state": "ON"}', b"\xff\x00", "ON" * 5_000_000):
+    home.send(machine, "mode", "on", "Rejected (Mode): retained commands are ignored", retain=True)
+    for payload in ("ON", "", " on", '{"state": "on"}', b"\xff\x00", "on" * 5_000_000):
         home.publish(topic, payload)
-    home.until(lambda: "the payload must be ON or OFF" in home.state(machine)["last_command"]["result"])
-    home.send("server", "keep-on", "OFF", "nothing to change")
+    home.until(lambda: "the payload must be on or off or auto" in home.state(machine)["last_command"]["result"])
+    home.send("server", "mode", "auto", "nothing to change")
     with Observer(broker, "zigbee2mqtt") as stranger:
-        stranger.publish(topic, "ON")
-    for unknown in ("server/reclaim", "server/freeze", "missing/keep-on", "server/x"):  # "server" has no owner.
+        stranger.publish(topic, "on")
+    for unknown in ("server/reclaim", "server/freeze", "missing/mode", "server/x"):  # "server" has no owner.
         home.publish(f"{base}{unknown}/set", "ON")
-    bridge.until_logged("unknown switch")
+    bridge.until_logged("unknown control")
     synchronize(home)
 
     assert bridge.stop(signal.SIGKILL)
     home.until(lambda: not home.state(machine))
-    home.publish(topic, "ON")
+    home.publish(topic, "on")
     bridge.start()
     synchronize(home)
     assert (lab.pool.claims(), lab.pool.client.list(NodeReclaim, namespace).items) == ([claim], [])
     assert kept_on(lab.pool) == []
-    assert home.state(machine)["keep-on"] == home.state("server")["keep-on"] == "OFF"
+    assert home.state(machine)["mode"] == home.state("server")["mode"] == "auto"
     assert "retained commands are ignored" in bridge.log()
 
 
 def test_flood_ends_with_the_last_command_and_causes_few_actions(lab, home, start_bridge):
     bridge = start_bridge()
-    topic = home.command_topic(lab.machine, "keep-on")
-    for payload in ["OFF", "ON"] * 300 + ["invalid"]:
+    topic = home.command_topic(lab.machine, "mode")
+    for payload in ["off", "on"] * 300 + ["invalid"]:
         home.publish(topic, payload)
     synchronize(home)
     assert kept_on(lab.pool) == [lab.machine]
-    assert bridge.log().count("keep-on") < 300
+    assert bridge.log().count("command done") < 300
+
+
+def test_short_wake_does_not_replace_a_longer_one_that_arrived_just_before(lab, home, start_bridge):
+    start_bridge()
+    topic = home.command_topic(lab.machine, "wake-for")
+    for payload in ("120m", "5m"):
+        home.publish(topic, payload)
+    synchronize(home)
+    assert StoredRequests.read(lab.slot).on.until > lab.pool.clock.now() + timedelta(hours=1)
 
 
 def test_forged_messages_are_overwritten_and_their_cleanup_is_limited(lab, home, start_bridge):
@@ -172,8 +181,9 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
     home.publish(other_cluster, json.dumps({"device": {"name": "other"}}), retain=True)
     bridge = start_bridge()
     home.until(lambda: home.state(POOL) and home.devices().keys() == {*names, lab.machine, POOL, "other"})
-    controls = {"keep-on", "keep-off", "keep_off_hours", "last_command"}
-    assert home.entities("a.b") == {"running", "status", "reason", "requests", "power", "energy", *controls}
+    controls = {"mode", "wake-for", "last_command"}
+    sensors = {"running", "status", "reason", "mode_until", "operator", "requests", "power", "energy"}
+    assert home.entities("a.b") == sensors | controls
     assert "reclaim_config" in home.entities(lab.machine)
 
     client.patch(Node, lab.machine, namespace, MergePatch({"spec": {"killIfCommands": None}}))
@@ -192,7 +202,7 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
 def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, broker, home, start_bridge):
     port, record = free_port(), lab.world.recorder.open(lab.pool.namespace)
     start_bridge(f"--health-address=127.0.0.1:{port}")
-    home.until_state(lab.machine, keep_on="OFF")
+    home.until_state(lab.machine, mode="auto")
     seen = len(home.history)
     lab.annotate({"example.com/note": "irrelevant"})
     synchronize(home)
@@ -211,7 +221,7 @@ def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, 
     broker.start()
     with Observer(broker) as restarted:
         restarted.until(lambda: restarted.retained == announced)
-        restarted.send(lab.machine, "keep-on", "ON", "Done")
+        restarted.send(lab.machine, "mode", "on", "Done")
 
 
 def test_tls_login_and_acl_problems_are_logged_and_fixed_without_a_restart(lab, broker, start_bridge, tmp_path):
@@ -229,18 +239,18 @@ def test_tls_login_and_acl_problems_are_logged_and_fixed_without_a_restart(lab, 
     broker.stop()
     broker.start()
     with Observer(broker) as home:
-        home.until_state(lab.machine, keep_on="OFF")
+        home.until_state(lab.machine, mode="auto")
 
 
 def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, broker, home, start_bridge):
-    bridges = [start_bridge("--cluster-name=a"), start_bridge("--cluster-name=a-b", switches=())]
+    bridges = [start_bridge("--cluster-name=a"), start_bridge("--cluster-name=a-b", controls=())]
     home.until(lambda: list(home.retained.values()).count("online") == 2)
     configs = [json.loads(payload) for topic, payload in home.retained.items() if topic.endswith("/config")]
     ids = [entity["unique_id"] for config in configs for entity in config["components"].values() if len(entity) > 1]
     assert (len(configs), len(set(ids))) == (4, len(ids))
-    assert not [entry for entry in ids if "/a-b/" in entry and entry.endswith(("keep-on", "keep-off", "_config"))]
-    home.publish(f"homelab-autoscaler/a-b/machine_{lab.pool.namespace}_{lab.machine}/keep-on/set", "ON")
-    bridges[1].until_logged("unknown switch")
+    assert not [entry for entry in ids if "/a-b/" in entry and entry.endswith(("mode", "wake-for", "_config"))]
+    home.publish(f"homelab-autoscaler/a-b/machine_{lab.pool.namespace}_{lab.machine}/mode/set", "on")
+    bridges[1].until_logged("unknown control")
     assert kept_on(lab.pool) == []
 
     for bridge in bridges:
@@ -303,8 +313,8 @@ def test_all_namespaces_keeps_machines_with_the_same_name_apart(lab, world, home
     start_bridge("--all-namespaces", "--cluster-name=home")
     topic = f"homelab-autoscaler/home/machine_{other.namespace}_{lab.machine}"
     home.until(lambda: f"{topic}/state" in home.retained)
-    home.publish(f"{topic}/keep-on/set", "ON")
-    home.until(lambda: json.loads(home.retained[f"{topic}/state"])["keep-on"] == "ON")
+    home.publish(f"{topic}/mode/set", "on")
+    home.until(lambda: json.loads(home.retained[f"{topic}/state"])["mode"] == "on")
     assert (kept_on(other), kept_on(lab.pool)) == ([lab.machine], [])
     other.close()
 
@@ -315,15 +325,15 @@ def test_devices_are_unavailable_but_kept_while_the_api_server_fails(lab, world,
     # A watch can be cut only if it was opened while a fault was active.
     world.add_fault(Fault(kind="error", verb="create", code=403, message="denied by a policy", **scope))
     bridge = start_bridge()
-    topic = home.command_topic(lab.machine, "keep-on")
-    home.send(lab.machine, "keep-on", "ON", "Rejected (Keep on): denied by a policy")
+    topic = home.command_topic(lab.machine, "mode")
+    home.send(lab.machine, "mode", "on", "Rejected (Mode): denied by a policy")
     world.clear_faults()
 
     world.add_fault(Fault(kind="error", verb="watch", code=503, **scope))
     world.add_fault(Fault(kind="watch-cut", **scope))
     lab.annotate({"example.com/note": "ends the watch"})
     home.until(lambda: not home.state(lab.machine))
-    home.publish(topic, "ON")
+    home.publish(topic, "on")
     bridge.until_logged("ignoring commands")
     assert lab.machine in home.devices()
     world.clear_faults()

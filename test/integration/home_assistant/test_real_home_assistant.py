@@ -4,20 +4,30 @@ import asyncio
 import json
 import re
 import signal
+import time
+from contextlib import closing
+from datetime import datetime, timedelta
 from functools import partial
+from pathlib import Path
 
 import aiohttp
 import pytest
+import yaml
 from devices.home_assistant import HomeAssistantProcess
+from doc_snippets import code_blocks
 from harness.activity import replace_answer, start_with_activity_check
-from home_assistant_bridge import PASSWORDS, Observer
+from home_assistant_bridge import GUIDE, PASSWORDS, Observer
 
+from homelab_api.core import Lease
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.modes import set_auto, set_off
 from homelab_autoscaler.home_assistant.discovery import Topics
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.power.result import Activity
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.requests import StoredRequests
+from homelab_autoscaler.views.operator import OPERATOR_STOPPED
 
 pytestmark = [pytest.mark.home_assistant, pytest.mark.timeout(1500)]
 
@@ -29,13 +39,25 @@ class Home(HomeAssistantProcess):
         other = {"set_client_cert": False, "set_ca_cert": "off", "transport": "tcp"}
         dialog = {"broker": "127.0.0.1", "port": broker.port, **login, "other_settings": other}
         (folder / "mqtt.json").write_text(json.dumps(dialog))
-        super().__init__(folder, {"recorder": {}, "energy": {}, "config": {}, "intent": {}})
+        integrations = {name: {} for name in ("recorder", "history", "energy", "config", "intent", "scene")}
+        super().__init__(folder, {**integrations, "automation": [yaml.safe_load(code_blocks(GUIDE, "yaml")[0])]})
 
     def states(self):
         return {entity["entity_id"]: entity["state"] for entity in self.call("states")}
 
     def turn(self, position, entity_id):
         self.call(f"services/switch/turn_{position}", {"entity_id": entity_id})
+
+    def select(self, option, entity_id):
+        self.call("services/select/select_option", {"entity_id": entity_id, "option": option})
+
+    def options(self, entity_id):
+        return self.call(f"states/{entity_id}")["attributes"]["options"]
+
+    def history(self, entity_id):
+        return [
+            entry["state"] for entries in self.call(f"history/period?filter_entity_id={entity_id}") for entry in entries
+        ]
 
     def say(self, position, **slots):
         """Handle the intent of a voice command, such as "turn off the office"."""
@@ -74,7 +96,9 @@ class Home(HomeAssistantProcess):
         """Return the warnings and errors about MQTT entities since the last start."""
         log = (self.folder / "server.log").read_text()
         return re.findall(
-            r"^(?:WARNING|ERROR):homeassistant\.\S*(?:mqtt|number|sensor|switch|template).*", log, re.MULTILINE
+            r"^(?:WARNING|ERROR):homeassistant\.\S*(?:automation|mqtt|number|select|sensor|switch|template).*",
+            log,
+            re.MULTILINE,
         )
 
 
@@ -94,7 +118,7 @@ def until_states(lab, home, expected):
 
 def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, home, start_bridge):
     client, namespace, machine = lab.pool.client, lab.pool.namespace, lab.machine.replace("-", "_")
-    keep_on, reclaim = f"switch.{machine}_keep_on", f"switch.{machine}_reclaim"
+    mode, reclaim = f"select.{machine}_mode", f"switch.{machine}_reclaim"
     status, energy, last_command = (f"sensor.{machine}_{name}" for name in ("status", "energy", "last_command"))
     until = partial(until_states, lab, home)
 
@@ -102,11 +126,11 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
     lab.pool.create_slot(longest, "long")
     manager = lab.manager()
     bridge = start_bridge()
-    until({keep_on: "off", reclaim: "off", status: "Off", f"sensor.{machine}_reason": "not claimed"})
-    until({f"switch.{longest.replace('.', '_')}_keep_on": "off", "sensor.pool_pool_machines_on": "0"})
+    until({mode: "auto", reclaim: "off", status: "Off", f"sensor.{machine}_reason": "not requested"})
+    until({f"select.{longest.replace('.', '_')}_mode": "auto", "sensor.pool_pool_machines_on": "0"})
 
-    home.turn("on", keep_on)
-    until({keep_on: "on", status: "Ready", f"sensor.{machine}_power": "3600"})
+    home.select("on", mode)
+    until({mode: "on", status: "On", f"sensor.{machine}_power": "3600"})
     assert (lab.commands, lab.world.power(lab.machine)) == (["on"], "up")
 
     home.turn("on", "switch.pool_pool_freeze")
@@ -124,10 +148,10 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
     total = float(home.states()[energy])
     bridge.stop(signal.SIGKILL)
     manager.close()
-    until({keep_on: "unavailable", energy: "unavailable"})
+    until({mode: "unavailable", energy: "unavailable"})
     lab.manager()
     bridge.start()
-    until({keep_on: "on"})
+    until({mode: "on"})
     assert total <= float(home.states()[energy]) < total + 0.5  # The machine uses 0.06 kWh per minute.
     assert home.complaints() == []
 
@@ -136,18 +160,18 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
     broker.stop()
     broker.start()
     home.start()
-    until({keep_on: "on", status: "Ready"})
+    until({mode: "on", status: "On"})
     lab.pool.until("all entities are back", lambda: home.states().keys() == entities)
 
-    home.turn("off", keep_on)
-    until({keep_on: "off", status: "Off"})
+    home.select("auto", mode)
+    until({mode: "auto", status: "Off"})
     claim = lab.claim_and_wait_until_ready()
-    home.turn("off", keep_on)
+    home.select("auto", mode)
     lab.pool.until("the command has no effect", lambda: "nothing to change" in home.states()[last_command])
-    assert (home.states()[keep_on], lab.pool.phase(claim)) == ("off", "ready")
+    assert (home.states()[mode], lab.pool.phase(claim)) == ("auto", "ready")
 
     client.patch(Node, lab.machine, namespace, MergePatch({"spec": {"killIfCommands": None}}))
-    until({reclaim: None, keep_on: "off"})
+    until({reclaim: None, mode: "auto"})
     lab.pool.delete_slot(lab.machine)
     lab.pool.until("the entities are removed", lambda: not [key for key in home.states() if machine in key])
     assert home.complaints() == []
@@ -155,24 +179,24 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
 
 def test_running_sensor_is_on_while_a_machine_is_on_for_a_pod(lab, home, start_bridge):
     machine = lab.machine.replace("-", "_")
-    running, keep_on = f"binary_sensor.{machine}_running", f"switch.{machine}_keep_on"
+    running, mode = f"binary_sensor.{machine}_running", f"select.{machine}_mode"
     lab.pool.client.patch(Group, "pool", lab.pool.namespace, MergePatch({"spec": {"wakeOnDemand": {}}}))
     start_bridge()
     until_states(lab, home, {running: "unknown"})
     lab.manager()
     until_states(lab, home, {running: "off"})
     lab.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
-    until_states(lab, home, {running: "on", keep_on: "off", f"sensor.{machine}_status": "Ready"})
-    home.turn("on", keep_on)
+    until_states(lab, home, {running: "on", mode: "auto", f"sensor.{machine}_status": "On"})
+    home.select("on", mode)
 
     def listed():
         (sensor,) = (state for state in home.ask("get_states") if state["entity_id"] == f"sensor.{machine}_requests")
         return sensor["attributes"]["requests"]
 
     lab.pool.until("both requests are listed", lambda: len(listed()) == 2)
-    assert "until it is released" in str(listed()[0])
+    assert "until its mode is changed" in str(listed()[0])
     assert "the idle timeout" in str(listed()[1])
-    home.turn("on", f"switch.{machine}_keep_off")
+    home.select("off", mode)
     until_states(lab, home, {running: "off"})
     assert (lab.commands, home.complaints()) == (["on", "off"], [])
 
@@ -186,7 +210,7 @@ def test_reason_sensor_shows_use_and_the_start_of_a_long_check_failure(lab, home
     until_states(lab, home, {reason: "in use: root is running rsync"})
     problem = 'cannot read "/home/zoë". ' * 36
     replace_answer(lab, Activity.UNKNOWN, problem)
-    message = f"Waiting: it may be in use, because its activity check failed: {problem}"
+    message = f"it may be in use, because its activity check failed: {problem}"
     until_states(lab, home, {reason: f"{message[:254]}…"})
     assert home.complaints() == []
 
@@ -209,9 +233,9 @@ def announce_plain_switches(client, lab):
 
 
 @pytest.mark.parametrize("installation", ["new", "upgraded"])
-def test_area_actions_and_voice_commands_reach_only_keep_on(lab, broker, home, start_bridge, installation):
+def test_area_actions_and_voice_commands_reach_no_control(lab, broker, home, start_bridge, installation):
     machine, freeze = lab.machine.replace("-", "_"), "switch.pool_pool_freeze"
-    keep_on, reclaim, targets = f"switch.{machine}_keep_on", f"switch.{machine}_reclaim", None
+    mode, reclaim, targets = f"select.{machine}_mode", f"switch.{machine}_reclaim", None
     with Observer(broker) as wire:
         if installation == "upgraded":
             announce_plain_switches(wire, lab)
@@ -221,71 +245,147 @@ def test_area_actions_and_voice_commands_reach_only_keep_on(lab, broker, home, s
             wire.until(lambda: sorted(wire.commands) == ["freeze", "reclaim"])
             assert home.exposed() == {reclaim, freeze}
             wire.commands.clear()
-            keep_on = f"switch.office_{machine}_keep_on"  # The ID of a new entity starts with its area.
+            mode = f"select.office_{machine}_mode"  # The ID of a new entity starts with its area.
         start_bridge("--cluster-name=home")
-        until_states(lab, home, {keep_on: "off", reclaim: "off", freeze: "off"})
+        until_states(lab, home, {mode: "auto", reclaim: "off", freeze: "off"})
         for target in targets or home.move_devices_to_office():
-            home.call("services/number/set_value", {**target, "value": 0})
-            for action in ("switch/turn_on", "switch/toggle", "homeassistant/turn_off"):
+            home.call("services/number/set_value", {**target, "value": 5})
+            home.call("services/select/select_option", {**target, "option": "off"})
+            for action in ("select/select_next", "switch/turn_on", "switch/toggle", "homeassistant/turn_off"):
                 home.call(f"services/{action}", target)
-        for slots in ({"area": "Office"}, {"floor": "Upstairs"}, {}):
-            home.say("off", domain="switch", **slots)
         home.turn("on", reclaim)
         until_states(lab, home, {reclaim: "on"})
-        assert wire.commands == ["keep-on"] * 15 + ["reclaim"]
-    assert (home.exposed(), home.complaints()) == ({keep_on}, [])
+        assert wire.commands == ["reclaim"]
+    assert (home.exposed(), home.complaints()) == (set(), [])
 
 
-def test_action_on_all_switches_changes_only_keep_on(lab, home, start_bridge):
-    client, namespace, machine = lab.pool.client, lab.pool.namespace, lab.machine.replace("-", "_")
-    keep_off = f"switch.{machine}_keep_off"
-    others = (keep_off, f"switch.{machine}_reclaim", "switch.pool_pool_freeze")
+def test_action_on_all_switches_changes_nothing(lab, home, start_bridge):
+    client, namespace = lab.pool.client, lab.pool.namespace
+    switches = (f"switch.{lab.machine.replace('-', '_')}_reclaim", "switch.pool_pool_freeze")
 
     def records():
-        freeze = Freeze.read(client.get(Group, "pool", namespace))
-        return StoredRequests.read(lab.slot).off, client.list(NodeReclaim, namespace).items, freeze
+        return client.list(NodeReclaim, namespace).items, Freeze.read(client.get(Group, "pool", namespace))
 
     def turn_all(position):
-        before, logged = records(), bridge.log().count("turn_on")
+        before, logged = records(), bridge.log().count("entity_id: all")
         home.turn(position, "all")
-        lab.pool.until("four commands are handled", lambda: bridge.log().count("turn_on") == logged + 4)
+        lab.pool.until("both commands are rejected", lambda: bridge.log().count("entity_id: all") == logged + 2)
         assert records() == before
 
     bridge = start_bridge()
-    until_states(lab, home, dict.fromkeys(others, "off"))
+    until_states(lab, home, dict.fromkeys(switches, "off"))
     turn_all("on")
-    assert StoredRequests.read(lab.slot).on
-    home.turn("on", others)
-    until_states(lab, home, dict.fromkeys(others, "on"))
+    for switch in switches:
+        home.turn("on", switch)
+        until_states(lab, home, {switch: "on"})
     turn_all("off")
 
 
-def test_number_keeps_a_machine_off_for_hours(lab, home, start_bridge):
-    machine = lab.machine.replace("-", "_")
-    keep_on, keep_off = f"switch.{machine}_keep_on", f"switch.{machine}_keep_off"
-    hours, status = f"number.{machine}_keep_off_for", f"sensor.{machine}_status"
+def test_upgrade_removes_old_entities_and_shows_the_new_statuses(lab, broker, home, start_bridge):
+    machine, retained = lab.machine.replace("-", "_"), Path(__file__).with_name("retained_0.4.0.json").read_text()
+    retained = retained.replace("lab_nas", f"{lab.pool.namespace}_nas").replace("_nas", f"_{lab.machine}")
+    retained = retained.replace('"nas"', f'"{lab.machine}"')
+    old = {f"switch.{machine}_keep_on", f"switch.{machine}_keep_off", f"number.{machine}_keep_off_for"}
+    status, availability = f"sensor.{machine}_status", "homelab-autoscaler/home/availability"
+
+    def registered():
+        return {entry["entity_id"]: entry["id"] for entry in home.ask("config/entity_registry/list")}
+
+    with Observer(broker) as wire:
+        for topic, payload in json.loads(retained).items():
+            wire.publish(topic, json.dumps(payload), retain=True)
+        wire.publish(availability, "online", retain=True)
+        until_states(lab, home, {status: "Ready", f"number.{machine}_keep_off_for": "0"})
+        wire.publish(availability, "offline", retain=True)
+    before = registered()
     lab.manager()
+    lab.claim_and_wait_until_ready()
+    start_bridge("--cluster-name=home")
+    until_states(lab, home, {status: "On", f"number.{machine}_wake_for": "0", **dict.fromkeys(old)})
+    assert {entity for entity, _ in before.items() - registered().items()} == old
+    assert home.options(status) == ["Off", "Starting", "On", "Stopping", "Reclaimed", "Problem"]
+    assert home.complaints() == []
+
+
+def test_documented_automation_wakes_the_nas_and_each_call_extends_the_time(lab, home, start_bridge):
+    machine = lab.machine.replace("-", "_")
+    mode, running, wake_for = f"select.{machine}_mode", f"binary_sensor.{machine}_running", "number.nas_wake_for"
+    status, end = f"sensor.{machine}_status", f"sensor.{machine}_mode_until"
+    until = partial(until_states, lab, home)
+
+    def turn_on_tv():
+        for state in ("off", "on"):
+            home.call("states/media_player.tv", {"state": state})
+
+    def apply_scene():
+        home.call("services/scene/apply", {"entities": {wake_for: "30"}})
+
+    lab.manager()
+    lab.pool.until("the machine is off", lambda: lab.slot.status.display_status == "Off")
     bridge = start_bridge()
-    until_states(lab, home, {keep_on: "off", keep_off: "off", hours: "0"})
-    home.turn("on", keep_on)
-    until_states(lab, home, {status: "Ready"})
-    home.call("services/number/set_value", {"entity_id": hours, "value": 8})
-    until_states(lab, home, {keep_on: "off", keep_off: "on", hours: "8", status: "Off"})
-    home.turn("on", keep_on)
-    bridge.until_logged("Turn off the switch Keep off first")
-    assert (StoredRequests.read(lab.slot).off.by, lab.commands) == ("Home Assistant", ["on", "off"])
-    home.call("services/number/set_value", {"entity_id": hours, "value": 0})
-    until_states(lab, home, {keep_off: "off"})
-    home.turn("on", keep_off)
-    until_states(lab, home, {keep_off: "on", hours: "unknown"})
+    until({running: "off", end: "unknown"})
+    home.ask("config/entity_registry/update", entity_id=f"number.{machine}_wake_for", new_entity_id=wake_for)
+    until({wake_for: "0"})
+    for wake in (turn_on_tv, turn_on_tv, apply_scene, apply_scene):
+        earlier = home.states()[end]
+        time.sleep(1)  # The end is stored in whole seconds.
+        wake()
+        lab.pool.until("the end has moved", lambda earlier=earlier: home.states()[end] != earlier)
+        left = datetime.fromisoformat(home.states()[end]) - lab.pool.clock.now()
+        assert timedelta(minutes=28) < left <= timedelta(minutes=30)
+    until({mode: "on", status: "On", wake_for: "0"})
+
+    home.select("off", mode)
+    until({mode: "off", status: "Off", end: "unknown"})
+    turn_on_tv()
+    bridge.until_logged("is set to off by Home Assistant until further notice. To end that")
+    lab.pool.until("the power cycle is recorded", lambda: home.history(running)[-2:] == ["on", "off"])
+    history = home.history(running)
+    assert history[history.index("off") :] == ["off", "on", "off"]
+    assert (lab.commands, home.complaints()) == (["on", "off"], [])
+
+
+def test_mode_off_that_is_not_offered_is_shown_but_cannot_be_changed(lab, home, start_bridge):
+    mode, actor = f"select.{lab.machine.replace('-', '_')}_mode", Actor(lab.pool.client, lab.pool.clock, "alice")
+    bridge = start_bridge(controls=["--control=mode"])
+    until_states(lab, home, {mode: "auto"})
+    assert home.options(mode) == ["on", "auto"]
+    set_off(actor, lab.slot, None)
+    until_states(lab, home, {mode: "off"})
+    assert home.options(mode) == ["off"]
+    home.call("services/select/select_next", {"entity_id": mode})
+    bridge.until_logged("nothing to change")
+    set_auto(actor, lab.slot)
+    until_states(lab, home, {mode: "auto"})
+    home.call("services/select/select_next", {"entity_id": mode})
+    until_states(lab, home, {mode: "on"})
+    assert home.complaints() == []
+
+
+def test_stopped_operator_is_shown_until_it_runs_again(lab, home, start_bridge, request):
+    machine = lab.machine.replace("-", "_")
+    operator, mode = f"binary_sensor.{machine}_operator", f"select.{machine}_mode"
+    reason, last_command = f"sensor.{machine}_reason", f"sensor.{machine}_last_command"
+    with closing(lab.manager(lease=LEADER_LEASE)):
+        request.addfinalizer(partial(lab.pool.client.delete, Lease, LEADER_LEASE, lab.pool.namespace))
+        start_bridge()
+        until_states(lab, home, {operator: "on", reason: "not requested"})
+    until_states(lab, home, {operator: "off", reason: OPERATOR_STOPPED})
+    home.select("on", mode)
+    until_states(lab, home, {mode: "on"})
+    assert home.states()[last_command].startswith(f"Done (Mode): {OPERATOR_STOPPED}")
+
+    with closing(lab.manager(lease=LEADER_LEASE)):
+        until_states(lab, home, {operator: "on", f"sensor.{machine}_status": "On"})
+        assert home.states()[reason].startswith("requested by")
     assert home.complaints() == []
 
 
 def test_copy_of_the_cluster_leaves_the_devices_alone(lab, home, start_bridge):
-    keep_on = f"switch.{lab.machine.replace('-', '_')}_keep_on"
+    mode = f"select.{lab.machine.replace('-', '_')}_mode"
     original = start_bridge()
-    until_states(lab, home, {keep_on: "off"})
+    until_states(lab, home, {mode: "auto"})
     start_bridge("--namespace=default").until_logged("Set the Helm value homeAssistant.clusterName")
-    home.turn("on", keep_on)
-    until_states(lab, home, {keep_on: "on"})
+    home.select("on", mode)
+    until_states(lab, home, {mode: "on"})
     assert ("not connected" in original.log(), home.complaints()) == (False, [])

@@ -8,16 +8,16 @@ from harness.builders import Builders, timestamp_at
 
 from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.home_assistant.commands import Command, reject_action_on_all_switches
-from homelab_autoscaler.home_assistant.devices import DeviceReader, HomeAssistantDevice, Switch
+from homelab_autoscaler.home_assistant.devices import Control, DeviceReader, HomeAssistantDevice
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.requests import On, StoredRequests, UserRequest
+from homelab_autoscaler.slot.requests import Off, On, StoredRequests, UserRequest
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 
 def read(slot, *, at=0, reader=None, **objects):
     snapshot = PoolSnapshot(groups=(Builders.group(),), slots=(slot,), at=Builders.at(at), **objects)
-    return (reader or DeviceReader(Settings(), list(Switch))).read(snapshot)["machine_lab_worker-01"]
+    return (reader or DeviceReader(Settings(), list(Control))).read(snapshot)["machine_lab_worker-01"]
 
 
 def test_ids_are_valid_in_discovery_topics_and_do_not_collide():
@@ -37,39 +37,60 @@ def test_ids_are_valid_in_discovery_topics_and_do_not_collide():
     assert sum(map(clusters[0].describes_own_device, configs)) == len(devices)
 
 
-def test_every_control_except_keep_on_has_a_category():
-    device, topics = HomeAssistantDevice(Builders.slot(), {}, dict.fromkeys(Switch, False)), Topics("a", "b", "uid")
-    entities = json.loads(device_messages(topics, device, None)[topics.config(device.id)])["components"].values()
-    assert [one["name"] for one in entities if "command_topic" in one and "entity_category" not in one] == ["Keep on"]
+def components(device):
+    topics = Topics("a", "b", "uid")
+    return json.loads(device_messages(topics, device, None)[topics.config(device.id)])["components"]
+
+
+def slot_with(record):
+    return Builders.slot(metadata={"annotations": {StoredRequests.annotation: record.serialize()}})
+
+
+def test_every_control_has_a_category():
+    entities = components(HomeAssistantDevice(Builders.slot(), {}, dict.fromkeys(Control, ""))).values()
+    assert [entity.get("entity_category") for entity in entities if "command_topic" in entity] == ["config"] * 4
 
 
 @pytest.mark.parametrize(
     ("payloads", "rejected"),
     [
-        ({"keep-on": b"OFF", "reclaim": b"OFF", "freeze": b"OFF"}, ["reclaim", "freeze"]),
-        ({"keep-on": b"OFF", "reclaim": b"ON", "freeze": b"ON"}, []),
-        ({"reclaim": b"ON"}, []),
+        ({"mode": b"off", "reclaim": b"OFF", "freeze": b"OFF"}, ["reclaim", "freeze"]),
+        ({"reclaim": b"ON", "freeze": b"OFF"}, []),
+        ({"mode": b"on", "wake-for": b"1m", "reclaim": b"ON"}, []),
     ],
 )
-def test_commands_are_rejected_only_if_several_kinds_of_switch_all_get_the_same(payloads, rejected):
+def test_commands_are_rejected_only_if_both_kinds_of_switch_get_the_same(payloads, rejected):
     device = read(Builders.slot())
-    commands = [Command.parse(device, Switch(key), payloads[key], retained=False, received_at=0) for key in payloads]
-    checked = reject_action_on_all_switches(commands, set(map(Switch, payloads)))
-    assert [command.switch for command in checked if command.turn_on is None] == rejected
+    commands = [Command.parse(device, Control(key), payloads[key], retained=False, received_at=0) for key in payloads]
+    assert [command.control for command in reject_action_on_all_switches(commands) if command.problem] == rejected
 
 
 @pytest.mark.parametrize(
-    ("record", "is_on"),
+    ("record", "mode", "until"),
     [
-        (StoredRequests(on=On()), True),
-        (StoredRequests(on=On(Builders.at(1))), True),
-        (StoredRequests(on=On(Builders.at(0))), False),
-        (StoredRequests(adopted=True, scripts={"backup": UserRequest()}), False),
+        (StoredRequests(on=On()), "on", None),
+        (StoredRequests(on=On(Builders.at(1))), "on", timestamp_at(1)),
+        (StoredRequests(off=Off(Builders.at(1))), "off", timestamp_at(1)),
+        (StoredRequests(on=On(Builders.at(0))), "auto", None),
+        (StoredRequests(adopted=True, scripts={"backup": UserRequest()}), "auto", None),
     ],
 )
-def test_keep_on_shows_only_the_users_setting_until_it_ends(record, is_on):
-    slot = Builders.slot(metadata={"annotations": {StoredRequests.annotation: record.serialize()}})
-    assert read(slot).switches == {Switch.KEEP_ON: is_on, Switch.KEEP_OFF: False}
+def test_mode_shows_only_the_users_setting_until_it_ends(record, mode, until):
+    device = read(slot_with(record))
+    assert (device.controls, device.sensors["mode_until"]) == ({"mode": mode, "wake-for": "0"}, until)
+
+
+@pytest.mark.parametrize(
+    ("offers_off", "record", "options"),
+    [
+        (True, StoredRequests(off=Off()), ["on", "off", "auto"]),
+        (False, StoredRequests(), ["on", "auto"]),
+        (False, StoredRequests(off=Off()), ["off"]),
+    ],
+)
+def test_mode_offers_only_what_is_permitted(offers_off, record, options):
+    device = read(slot_with(record), reader=DeviceReader(Settings(), [Control.MODE], offers_off=offers_off))
+    assert components(device)["mode"]["options"] == options
 
 
 def test_energy_is_the_same_after_a_restart_and_decreases_only_with_a_new_slot():
@@ -92,8 +113,9 @@ def test_energy_is_the_same_after_a_restart_and_decreases_only_with_a_new_slot()
 
 
 def test_reason_fits_the_limit_of_home_assistant():
-    condition = {"type": "NeedsHuman", "status": "True", "reason": "R", "message": "x" * 900}
-    slot = Builders.slot(status={"conditions": [{**condition, "lastTransitionTime": timestamp_at(0)}]})
+    condition = {"type": "Ready", "status": "False", "reason": "R", "message": "x" * 900}
+    conditions = [{**condition, "lastTransitionTime": timestamp_at(0)}]
+    slot = Builders.slot(status={"displayStatus": "Problem", "conditions": conditions})
     assert len(read(slot).sensors["reason"]) == 255
 
 
@@ -108,7 +130,7 @@ def test_reason_fits_the_limit_of_home_assistant():
         "--freeze-duration=0s",
         "--freeze-duration=169h",
         "--freeze-duration=soon",
-        "--switch=power",
+        "--control=power",
     ],
 )
 def test_invalid_flag_is_named_and_a_password_is_not_repeated(flag, capsys):
@@ -116,3 +138,8 @@ def test_invalid_flag_is_named_and_a_password_is_not_repeated(flag, capsys):
     message = capsys.readouterr().err
     assert flag.partition("=")[0] in message
     assert "s3cret" not in message
+
+
+def test_old_flag_names_the_new_ones(capsys):
+    assert main(["home-assistant", "--broker=mqtt://host", "--switch=keep-on", "--switch=keep-off"]) == 2
+    assert re.search("--control.*--mode-off", capsys.readouterr().err, re.DOTALL)
