@@ -323,7 +323,7 @@ def test_all_namespaces_keeps_machines_with_the_same_name_apart(lab, world, home
 def test_devices_are_unavailable_but_kept_while_the_api_server_fails(lab, world, home, start_bridge):
     scope = {"resource": "node*", "namespace": lab.pool.namespace}
     # A watch can be cut only if it was opened while a fault was active.
-    world.add_fault(Fault(kind="error", verb="create", code=403, message="denied by a policy", **scope))
+    world.add_fault(Fault(kind="error", verb="patch", code=403, message="denied by a policy", **scope))
     bridge = start_bridge()
     topic = home.command_topic(lab.machine, "mode")
     home.send(lab.machine, "mode", "on", "Rejected (Mode): denied by a policy")
