@@ -11,6 +11,7 @@ from homelab_api.v2alpha1 import SlotCondition
 from homelab_api.v2alpha1.request import MAX_REQUESTS, PowerOffDelay
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.controllers.slot.job_failure import lasting_job_failure
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
@@ -104,8 +105,7 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
     if claim is None or not claim.active:
         return
     copied = for_claim(result.conditions)
-    copied_types = {entry.type for entry in copied}
-    cleared = [entry for entry in cleared_wait_conditions(claim) if entry.type not in copied_types]
+    cleared = [entry for entry in cleared_wait_conditions(claim) if not find_condition(copied, entry.type)]
     with suppress(ConflictError, NotFoundError):  # The claim's watch event triggers another reconcile.
         deps.claim_status.set_conditions(claim, *copied, *cleared)
 
@@ -123,6 +123,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         conditions.shared_provider_id_condition(snapshot.node, deps.cached.nodes),
         deps.power_status.current_condition(snapshot),
         power_mismatch_condition(slot),
+        lasting_job_failure(deps, snapshot, result.conditions),
     )
     changes = [*result.conditions, *filter(None, states)]
     warnings = (

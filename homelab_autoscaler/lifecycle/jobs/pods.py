@@ -231,8 +231,7 @@ class JobPodInspector:
         """Return how a finished Job's power driver exited. None for a script, or if its pod was never seen."""
         if not runs_power_driver(job):
             return None
-        results = [pod.driver_exit for pod in self.observe(job).pods.values()]
-        return next((result for result in results if result is not None), None)
+        return next((pod.driver_exit for pod in self.observe(job).pods.values() if pod.driver_exit), None)
 
     def exited_with(self, job: Job, code: ExitCode) -> bool:
         """Return whether the Job's power driver exited with this code. Call `run_status` first."""
@@ -258,9 +257,8 @@ class JobPodInspector:
         if observation.unfinished_pods:
             return RunStatus.UNDETERMINED
         has_seen_all = len(observation.pods) >= (job.status.failed or 0)
-        if has_seen_all and all(pod.status_is_final for pod in observation.pods.values()):
-            return RunStatus.NEVER_RAN
-        return RunStatus.MAY_HAVE_RUN
+        is_final = has_seen_all and all(pod.status_is_final for pod in observation.pods.values())
+        return RunStatus.NEVER_RAN if is_final else RunStatus.MAY_HAVE_RUN
 
     def _never_had_pod(self, job: Job) -> bool:
         """Return whether the Job never had a pod: it failed without one, or every create was denied."""
@@ -288,13 +286,11 @@ def _has_started(pod: Pod) -> bool:
     """Return whether a container has started, other than the activity check, which changes nothing."""
     if _container_status(pod, CHECK_CONTAINER) is None:
         return pod.ever_ran
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    return any(entry.ever_started for entry in statuses if entry.name != CHECK_CONTAINER)
+    return any(entry.ever_started for entry in pod.all_container_statuses if entry.name != CHECK_CONTAINER)
 
 
 def _container_status(pod: Pod, name: str) -> ContainerStatus | None:
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    return next((entry for entry in statuses if entry.name == name), None)
+    return next((entry for entry in pod.all_container_statuses if entry.name == name), None)
 
 
 def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
@@ -320,8 +316,7 @@ def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
 
 def _has_node_restarted(pod: Pod) -> bool:
     """Return whether the container runtime has lost a container. containerd then reports the exit code 255."""
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    return any(entry.termination_reason == "Unknown" for entry in statuses)
+    return any(entry.termination_reason == "Unknown" for entry in pod.all_container_statuses)
 
 
 def _has_failed_by_itself(job: Job, pod: Pod) -> bool:
@@ -329,14 +324,14 @@ def _has_failed_by_itself(job: Job, pod: Pod) -> bool:
     driver = read_driver_exit(job, pod)
     if pod.deleting or pod.status.reason or _has_node_restarted(pod) or (driver and driver.result.stopped):
         return False
-    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    return any(entry.terminated and entry.terminated[0] not in {0, *_KILLED_CODES} for entry in statuses)
+    return any(
+        entry.terminated and entry.terminated[0] not in {0, *_KILLED_CODES} for entry in pod.all_container_statuses
+    )
 
 
 def _has_no_pod_yet(job: Job) -> bool:
     """Return whether the Job is unsuspended and unfinished, and its status shows no pod."""
-    status = job.status
-    has_or_had_pod = status.active or status.succeeded or status.failed
+    has_or_had_pod = job.status.active or job.status.succeeded or job.status.failed
     return not (job.suspended or job.finished or has_or_had_pod)
 
 
