@@ -11,6 +11,11 @@ validation:
   unrecognized_links: warn
   anchors: warn
 plugins: [search]
+# These pages are built, so that links to them work. hack/site_hooks.py also keeps them out of the search.
+not_in_nav: |
+  /design/
+  /contributing/
+  /CONTRIBUTING.md
 
 theme:
   name: material
@@ -44,6 +49,11 @@ nav:
       - getting-started/demo.md
       - getting-started/tutorial.md
       - getting-started/install.md
+  - Concepts:
+      - concepts/when-is-my-machine-on.md
+      - concepts/index.md
+      - concepts/machine-status.md
+      - concepts/removing-power.md
   - Use cases:
       - use-cases/ollama.md
       - use-cases/ollama-standalone.md
@@ -54,11 +64,6 @@ nav:
       - use-cases/gaming-pc.md
       - use-cases/power-cut.md
       - use-cases/examples.md
-  - Concepts:
-      - concepts/index.md
-      - concepts/machine-status.md
-      - concepts/power-off.md
-      - concepts/removing-power.md
   - Guides:
       - Power drivers:
           - guides/power/index.md
@@ -77,21 +82,14 @@ nav:
           - guides/power/http.md
           - guides/power/http-recipes.md
           - guides/power/test.md
-          - guides/power/report.md
           - guides/power/sleep.md
-          - guides/power/power-failure.md
           - guides/power/pod-networks.md
-          - guides/power/shared-devices.md
       - Request machines:
           - guides/wake-on-demand.md
           - guides/schedules.md
           - guides/activity-check.md
           - guides/appliances.md
-          - guides/reclaim.md
-          - guides/reclaim-agent.md
-          - guides/boot-throttling.md
           - guides/storage.md
-          - guides/ups.md
       - Monitor:
           - guides/web-ui.md
           - guides/web-ui-access.md
@@ -102,19 +100,16 @@ nav:
       - Install and maintain:
           - guides/node-metadata.md
           - guides/k3s.md
-          - guides/talos.md
           - guides/gitops.md
           - guides/pools-chart.md
           - guides/kustomize.md
           - guides/image.md
           - guides/maintenance.md
-          - guides/maintenance-wake.md
           - guides/upgrade.md
           - guides/uninstall.md
   - Cluster Autoscaler, Cluster API and 5-Spot:
       - integrations/index.md
       - integrations/cluster-autoscaler.md
-      - integrations/choose-autoscaling.md
       - integrations/cluster-api.md
       - integrations/workload-clusters.md
       - integrations/schedule-providers.md
@@ -126,8 +121,6 @@ nav:
       - SECURITY.md
   - Troubleshooting:
       - troubleshooting/index.md
-      - troubleshooting/machine-does-not-wake.md
-      - troubleshooting/machine-stays-on.md
       - troubleshooting/power-jobs.md
   - Reference:
       - reference/cli.md
@@ -137,42 +130,7 @@ nav:
       - reference/reasons.md
       - reference/settings.md
       - reference/metrics.md
-      - reference/power-states.md
       - reference/versions.md
       - reference/performance.md
       - reference/glossary.md
       - CHANGELOG.md
-  - Design:
-      - design/index.md
-      - design/claims.md
-      - design/activity.md
-      - design/decision-table.md
-      - design/decision-rules.md
-      - design/state-machine.md
-      - design/crash-safety.md
-      - design/schedules.md
-      - design/schedule-rules.md
-      - design/reclaim.md
-      - design/boots.md
-      - design/wake-on-demand.md
-      - design/ups.md
-      - design/standalone-machines.md
-      - design/maintenance-wake.md
-      - design/power-drivers.md
-      - design/remembered-nodes.md
-      - design/node-protection.md
-      - design/provider.md
-      - design/pod-fit.md
-      - design/energy.md
-      - design/runtime.md
-      - design/decisions.md
-  - Contributing:
-      - CONTRIBUTING.md
-      - contributing/architecture.md
-      - contributing/extending.md
-      - contributing/testing.md
-      - contributing/e2e.md
-      - contributing/releasing.md
-      - contributing/runtime.md
-      - contributing/sandbox.md
-      - contributing/simulated-machines.md

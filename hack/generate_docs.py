@@ -1,4 +1,4 @@
-"""Generate the reference pages in docs/: decision tables, state machine, API, annotations, settings and metrics.
+"""Generate the reference pages in docs/: decision table, state machine, API, annotations, settings and metrics.
 
 Usage: generate_docs.py [--check]
 
@@ -13,7 +13,7 @@ from pathlib import Path
 from reference_pages import DOCS
 from reference_pages.annotations import annotations_page
 from reference_pages.api_reference import api_page
-from reference_pages.decision_tables import decision_table_page, schedule_table_page
+from reference_pages.decision_tables import decision_table_page
 from reference_pages.metrics import metrics_page
 from reference_pages.settings import settings_page
 from reference_pages.state_machine import power_off_page, state_machine_page
@@ -22,9 +22,8 @@ from reference_pages.state_machine import power_off_page, state_machine_page
 def rendered() -> dict[str, str]:
     """Return the content of each generated page, by file name."""
     return {
-        "concepts/power-off.md": power_off_page(),
         "design/decision-rules.md": decision_table_page(),
-        "design/schedule-rules.md": schedule_table_page(),
+        "design/power-off.md": power_off_page(),
         "design/state-machine.md": state_machine_page(),
         "reference/annotations.md": annotations_page(),
         "reference/api.md": api_page(),

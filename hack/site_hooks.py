@@ -67,6 +67,13 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
     return _reindent_lists(_LINK.sub(lambda link: _rewrite_link(link, page), text))
 
 
+def on_page_content(html: str, page: Page, **_: object) -> str:
+    """Keep the pages that the navigation leaves out, which are for contributors, out of the search too."""
+    if page.file.inclusion.is_not_in_nav():
+        page.meta["search"] = {"exclude": True}
+    return html
+
+
 def _rewrite_link(link: re.Match[str], page: Page) -> str:
     """Rewrite a relative link. A link to a file that the site lacks becomes its path, and the file must exist."""
     label, path, anchor = link.groups("")

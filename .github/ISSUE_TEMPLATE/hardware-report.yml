@@ -6,7 +6,7 @@ body:
     attributes:
       value: >-
         **The power test evicts the machine's pods and powers it off.** Make sure that you can reach its power button.
-        The steps are in `docs/guides/power/report.md`.
+        The steps are in `docs/guides/power/test.md#report-a-hardware-test`.
   - type: dropdown
     id: result
     attributes:

@@ -4,7 +4,8 @@ The API server stores objects of 1.5 MB that are nested 10,000 levels deep. Some
 contain invalid UTF-8, lone surrogates and numbers of any length. An ordinary parser rejects such a document, or needs
 20 times its size in memory. This module uses ijson's event stream, which needs neither recursion nor the whole input.
 
-The operator uses it through `runtime.client.decoding`. The reclaim agent uses it directly. See docs/design/runtime.md.
+The operator uses it through `runtime.client.decoding`. The reclaim agent uses it directly.
+See docs/contributing/architecture.md.
 """
 
 from __future__ import annotations

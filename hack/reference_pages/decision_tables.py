@@ -1,13 +1,10 @@
-"""Renders the decision tables for slots and for schedules."""
+"""Renders the decision table for slots."""
 
 from __future__ import annotations
 
-import inspect
-import re
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.phase import KUBERNETES_TAINTS, RULES, ClaimKind, MachineState, Operation, Rule
-from homelab_autoscaler.schedule import table as schedule_table
 from reference_pages import GENERATED_NOTE
 
 if TYPE_CHECKING:
@@ -26,10 +23,8 @@ _CLAIM_LABELS = {
 DECISION_TABLE_TEXT = f"""{GENERATED_NOTE}
 # Decision rules
 
-This page lists the rules that determine whether the operator powers a machine on or off. A machine stays on while an
-active NodeClaim exists for it. The operator never powers a reclaimed machine on or off.
-
-Each reconcile of a slot selects exactly one rule. [Decision table](decision-table.md) explains the inputs and outputs.
+Each reconcile of a slot selects exactly one rule. No rule reads the reported status, so a stale or edited
+status cannot cause a power operation.
 The rules are defined in `homelab_autoscaler/phase/decision_table.py`.
 
 ## Rules
@@ -45,7 +40,7 @@ one of the pool's readiness taints, or has one of these Kubernetes taints:
 its Job ends, because a node stays Ready for about 45 seconds after it loses power.
 
 ² No claim requests the machine in these rules. The machine also
-[counts as on](decision-table.md#when-a-machine-counts-as-on) if its kubelet still renews its Lease, or if it has a
+counts as on if its kubelet still renews its Lease, or if it has a
 pending shutdown. If the last request ends while the heartbeat is missing, the operator tries one shutdown, because the
 machine may be hung or disconnected instead of off.
 
@@ -57,27 +52,8 @@ machine may be hung or disconnected instead of off.
 
 - **Which claim owns the slot.** If several claims are active, the newest one that is not being deleted owns it. The
   others fail as `Superseded`, and no operation starts until only one is left.
-- **Whether an operation may start now.** [Guards](state-machine.md#guards) can delay or forbid it. The operator also
+- **Whether an operation may start now.** [Guards](power-off.md) can delay or forbid it. The operator also
   evaluates the rules again on uncached objects before it sends a power command.
-"""
-
-SCHEDULE_TABLE_TEXT = f"""{GENERATED_NOTE}
-# Schedule rules
-
-This page lists the rules that determine what the operator does with a ScheduledMachine. [Schedules](schedules.md)
-explains when a window is open. The rules are defined in `homelab_autoscaler/schedule/table.py`.
-
-Each reconcile applies the first rule whose conditions are all true. Every action is idempotent, so the operator can
-resume after a crash. The phase is only an output, and editing it has no effect. With any rule, the phase is `Error`
-while a problem needs a user's attention.
-
-## Rules
-
-{{table}}
-
-## Inputs
-
-{{inputs}}
 """
 
 
@@ -112,41 +88,9 @@ def _rule_cells(rule: Rule) -> Iterator[str]:
 def decision_table_page() -> str:
     """Return the page about the slot decision table."""
     assert {rule.state for rule in RULES} | {MachineState.SHUTTINGDOWN} == set(MachineState)
-    meaning = "\n".join(f"- `{rule.name}`: {rule.title} Action: {rule.action}." for rule in RULES)
+    meaning = "\n".join(f"- `{rule.name}`: {rule.action}." for rule in RULES)
     return DECISION_TABLE_TEXT.format(
         table=decision_table_markdown(),
         meaning=meaning,
         taints="\n".join(f"- `{key}`" for key in sorted(KUBERNETES_TAINTS)),
     )
-
-
-def schedule_table_page() -> str:
-    """Return the page about the schedule decision table."""
-    inputs = {
-        name: text
-        for name, text in _documented_attributes(schedule_table.ScheduleInput).items()
-        if name in _schedule_input_names()
-    }
-    for name in sorted(_schedule_input_names() - inputs.keys()):
-        inputs[name] = inspect.getdoc(getattr(schedule_table.ScheduleInput, name)) or ""
-    lines = ["| # | Conditions | Meaning | Action | Phase |", "|---|---|---|---|---|"]
-    for rule in schedule_table.SCHEDULE_RULES:
-        conditions = ", ".join(f"`{name}`" if expected else f"not `{name}`" for name, expected in rule.when.items())
-        phases = " or ".join(f"`{phase}`" for phase in rule.phases)
-        lines.append(f"| {rule.number} | {conditions} | {rule.title} | {rule.effect} | {phases} |")
-    return SCHEDULE_TABLE_TEXT.format(
-        table="\n".join(lines),
-        inputs="\n".join(f"- `{name}`: {text}" for name, text in inputs.items()),
-    )
-
-
-def _schedule_input_names() -> set[str]:
-    return {name for rule in schedule_table.SCHEDULE_RULES for name in rule.when}
-
-
-def _documented_attributes(model: type) -> dict[str, str]:
-    """Return the descriptions in the `Attributes:` section of a class docstring, by attribute name."""
-    section = (inspect.getdoc(model) or "").partition("Attributes:\n")[2]
-    # An entry is "name: text" indented by four spaces, with continuation lines indented by eight.
-    matches = re.findall(r"^    (\w+): (.+(?:\n {8}.+)*)", section, re.MULTILINE)
-    return {name: " ".join(text.split()) for name, text in matches}

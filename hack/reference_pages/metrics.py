@@ -35,7 +35,8 @@ Most of these metrics have the same names as in controller-runtime and client-go
 
 ## Reclaim agent
 
-The [reclaim agent](../guides/reclaim-agent.md) exports these metrics if you set its flag `--metrics-address`.
+The [reclaim agent](../use-cases/gaming-pc.md#the-reclaim-agent) exports these metrics if you set its flag
+`--metrics-address`.
 
 {{agent}}
 """

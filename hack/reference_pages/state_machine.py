@@ -1,11 +1,11 @@
-"""Renders the diagram and tables on the state machine page, and the table on the power-off page."""
+"""Renders the diagram and table on the state machine page, and the table on the power-off page."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle import fsm
-from homelab_autoscaler.lifecycle.guards.table import BOTH, GUARDS, SHUTDOWN, STARTUP
+from homelab_autoscaler.lifecycle.guards.table import GUARDS, STARTUP
 from reference_pages import DOCS, GENERATED_NOTE
 
 if TYPE_CHECKING:
@@ -14,17 +14,17 @@ if TYPE_CHECKING:
 
 
 STATE_MACHINE_PAGE = DOCS / "design" / "state-machine.md"
-POWER_OFF_PAGE = DOCS / "concepts" / "power-off.md"
+POWER_OFF_PAGE = DOCS / "design" / "power-off.md"
 
 
 def state_machine_page() -> str:
     """Return the state machine page. Only the sections between its start and end markers are generated."""
-    sections = {"diagram": _state_diagram(), "transitions": _transitions_table(), "guards": _guards_table()}
+    sections = {"diagram": _state_diagram(), "transitions": _transitions_table()}
     return _with_sections(STATE_MACHINE_PAGE, sections)
 
 
 def power_off_page() -> str:
-    """Return the page that tells users what delays a power-off. Only its table is generated."""
+    """Return the page that lists what delays a power-off. Only its table is generated."""
     rows = (guard for guard in GUARDS if guard.operations != STARTUP and not guard.is_internal)
     lines = (f"| {guard.situation} | {guard.ordinary.value} | {guard.forced.value} |" for guard in rows)
     table = "\n".join(["| Situation | Ordinary shutdown | Forced shutdown |", "|---|---|---|", *lines])
@@ -63,13 +63,3 @@ def _transitions_table() -> str:
 
 def _function_names(functions: Iterable[Callable[..., object]]) -> str:
     return ", ".join(f"`{function.__name__}`" for function in functions) or "none"
-
-
-def _guards_table() -> str:
-    lines = ["| Guard | Blocks | Situation | Stops an unsuspended Job |", "|---" * 4 + "|"]
-    for guard in GUARDS:
-        if guard.check is not None:
-            blocks = {STARTUP: "startup", SHUTDOWN: "shutdown", BOTH: "both"}[guard.operations]
-            stops = "yes" if guard.stops_unsuspended_job else "no"
-            lines.append(f"| `{guard.check.__name__}` | {blocks} | {guard.situation} | {stops} |")
-    return "\n".join(lines)

@@ -1,6 +1,6 @@
 """The UPS controller: stores the state of each pool's UPS in the Group's status.
 
-The claim and slot controllers act on that status. See docs/design/ups.md.
+The claim and slot controllers act on that status. See docs/use-cases/power-cut.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Decides when each machine of a pool gets its next maintenance wake, or what blocks it.
 
-The functions are pure. The controller and `explain` both call them. See docs/design/maintenance-wake.md.
+The functions are pure. The controller and `explain` both call them. See docs/guides/maintenance.md#maintenance-wake.
 """
 
 from __future__ import annotations

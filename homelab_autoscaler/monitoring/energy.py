@@ -1,7 +1,7 @@
 """Energy metrics, computed from the slots' energy records on each scrape. Unknown values have no series.
 
 Energy is either measured by a meter or estimated from the watts that the user entered in the slot's `spec.watts`.
-See docs/design/energy.md.
+See docs/guides/energy.md.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ generator all read `RULES`, so they cannot disagree.
 The functions are pure. The uncached check before a Job is unsuspended relies on that: it evaluates the table again with
 fresh input and expects the same operation.
 
-See docs/design/decision-table.md.
+See docs/design/decision-rules.md.
 """
 
 from __future__ import annotations

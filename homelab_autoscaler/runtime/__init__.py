@@ -26,7 +26,8 @@ A minimal operator:
     ControllerBuilder(manager, "label-nodes").for_(CoreNode).complete(LabelNodes(manager))
     run_process(manager)
 
-Clocks, random generators and object sources are injected, so that tests can replace them. See docs/design/runtime.md.
+Clocks, random generators and object sources are injected, so that tests can replace them.
+See docs/contributing/architecture.md.
 """
 
 from importlib import import_module

@@ -80,20 +80,16 @@ class ScheduleRule:
     """A rule of the decision table.
 
     Attributes:
-        number: The rule's number in the documentation.
+        number: The rule's number, which identifies it in tests.
         when: The required values of `ScheduleInput` attributes, by name.
         action: What the reconcile does.
         phases: The phases that can be reported. The first is the default.
-        title: When the rule applies, for the documentation.
-        effect: What the action does, for the documentation.
     """
 
     number: str
     when: dict[str, bool]
     action: ScheduleAction
     phases: tuple[MachinePhase, ...]
-    title: str
-    effect: str
 
     def matches(self, inputs: ScheduleInput) -> bool:
         """Return whether the inputs have all the values in `when`."""
@@ -101,93 +97,82 @@ class ScheduleRule:
 
 
 SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
+    # The machine's owner has requested a reclaim.
     ScheduleRule(
         "1",
         {"reclaim_requested": True},
         ScheduleAction.RECLAIM,
         (MachinePhase.EMERGENCY_REMOVE,),
-        "The machine's owner has requested a reclaim.",
-        "delete the pods, disable the schedule and delete the Machine, regardless of schedule and kill switch",
     ),
+    # The ScheduledMachine is being deleted.
     ScheduleRule(
         "2",
         {"deleting": True},
         ScheduleAction.REMOVE_FOR_DELETION,
         (MachinePhase.SHUTTING_DOWN,),
-        "The ScheduledMachine is being deleted.",
-        "end the schedule's request, or drain and delete the Cluster API objects, then remove the finalizer",
     ),
+    # The kill switch is on.
     ScheduleRule(
         "3",
         {"kill_switch": True},
         ScheduleAction.REMOVE_FOR_KILL_SWITCH,
         (MachinePhase.TERMINATED,),
-        "The kill switch is on.",
-        "remove the machine without grace period or drain; for a slot, overrule all requests",
     ),
+    # The schedule is invalid.
     ScheduleRule(
         "4",
         {"unreadable": True, "enabled": True},
         ScheduleAction.REPORT_INVALID,
         (MachinePhase.ERROR,),
-        "The schedule is invalid.",
-        "none until the schedule is corrected, disabled or deleted",
     ),
+    # No window is open, and the machine is not in the cluster or is on demand.
     ScheduleRule(
         "5",
         {"open": False, "exists": False},
         ScheduleAction.IDLE,
         (MachinePhase.INACTIVE, MachinePhase.DISABLED),
-        "No window is open, and the machine is not in the cluster or is on demand.",
-        "none",
     ),
+    # The window has closed or the schedule was disabled, and the machine is still in the cluster.
     ScheduleRule(
         "6",
         {"open": False, "exists": True, "terminating": False},
         ScheduleAction.REMOVE_AFTER_GRACE_PERIOD,
         (MachinePhase.SHUTTING_DOWN,),
-        "The window has closed or the schedule was disabled, and the machine is still in the cluster.",
-        "cordon the node, wait for the grace period unless it is empty or not ready, drain it and remove the machine",
     ),
+    # The machine is reclaimed.
     ScheduleRule(
         "6a",
         {"reclaimed": True, "returning": False},
         ScheduleAction.STAY_RECLAIMED,
         (MachinePhase.EMERGENCY_REMOVE, MachinePhase.DISABLED, MachinePhase.INACTIVE),
-        "The machine is reclaimed.",
-        "none until the machine is returned",
     ),
+    # A window is open, and the machine has not been requested yet.
     ScheduleRule(
         "7",
         {"due": True, "exists": False},
         ScheduleAction.CREATE,
         (MachinePhase.PENDING, MachinePhase.ERROR),
-        "A window is open, and the machine has not been requested yet.",
-        "request the machine, or report why that is not possible",
     ),
+    # A window is open, but the schedule does not request the machine.
     ScheduleRule(
         "7a",
         {"open": True, "exists": False},
         ScheduleAction.WAIT,
         (MachinePhase.INACTIVE,),
-        "A window is open, but the schedule does not request the machine.",
-        "none; Cluster Autoscaler or a user may claim the machine",
     ),
+    # The machine is being removed.
     ScheduleRule(
         "8",
         {"terminating": True},
         ScheduleAction.CONTINUE_REMOVAL,
         (MachinePhase.SHUTTING_DOWN,),
-        "The machine is being removed.",
-        "in an open window, claim a slot's machine that is still draining; otherwise finish the removal first",
     ),
+    # A window is open, and the machine has been requested by the schedule or by another source.
     ScheduleRule(
         "9",
         {"open": True, "exists": True},
         ScheduleAction.MAINTAIN,
         (MachinePhase.ACTIVE,),
-        "A window is open, and the machine has been requested by the schedule or by another source.",
-        "apply the node's taints and update the status",
     ),
 )
 """The rules in order of priority. Every combination of inputs matches at least one."""

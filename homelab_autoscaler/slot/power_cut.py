@@ -1,7 +1,7 @@
 """Power cuts: periods in which a pool's UPS is on battery, or the pool waits to resume afterwards.
 
 The UPS controller stores the state in the Group's status, and everything else reads it from there. See
-docs/design/ups.md.
+docs/use-cases/power-cut.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decides which claims are shed. See docs/design/ups.md."""
+"""Decides which claims are shed. See docs/use-cases/power-cut.md."""
 
 from __future__ import annotations
 

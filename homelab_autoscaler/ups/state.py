@@ -1,4 +1,4 @@
-"""The state machine of a pool's UPS, as pure functions. See docs/design/ups.md."""
+"""The state machine of a pool's UPS, as pure functions. See docs/use-cases/power-cut.md."""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@ A slot's energy record (`status.energy`) has totals up to the machine's last cha
 is the "open interval", which this module adds to those totals. A "tally" holds the seconds and joules
 of a period. "Manager outages" are the times in which the operator was not running.
 
-Unknown values are None, never 0. Cost uses the pool's current price. See docs/design/energy.md.
+Unknown values are None, never 0. Cost uses the pool's current price. See docs/guides/energy.md.
 """
 
 from __future__ import annotations

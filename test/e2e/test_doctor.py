@@ -41,12 +41,9 @@ def test_documented_power_commands_work_and_do_not_leak_password(lab):
     lab.apply({**pool.credentials(), "stringData": {"username": "demo", "password": password}})
     outputs = []
     test_commands = documented_commands("guides/power/test.md", "homelab-autoscaler")
-    report_commands = documented_commands("guides/power/report.md", "homelab-autoscaler")
     for line in (
         *test_commands,
-        *report_commands,
         *documented_commands("troubleshooting/power-jobs.md", "homelab-autoscaler"),
-        *documented_commands("guides/power/power-failure.md", "homelab-autoscaler"),
     ):
         done = lab.cli_process(*shlex.split(line.replace("mini-1", "rack-2"))[1:], check=False)
         # `doctor` exits with 1 because the webhook is not installed.

@@ -1,4 +1,7 @@
-"""A pytest plugin with the fixtures `control_plane`, `namespace` and `cluster`. See docs/contributing/sandbox.md."""
+"""A pytest plugin with the fixtures `control_plane`, `namespace` and `cluster`.
+
+See docs/contributing/architecture.md.
+"""
 
 import re
 

@@ -3,7 +3,7 @@
 Finished periods are summed into daily totals. The time since a machine's last state change is the "open interval",
 which is not in any total yet. `PackedEnergy` is the compact form in which the operator holds a slot's record in memory.
 
-These values are only reported and never affect power operations. See docs/design/energy.md.
+These values are only reported and never affect power operations. See docs/guides/energy.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What keeps a machine on, as its status lists it. See docs/design/claims.md and docs/concepts/power-off.md."""
+"""What keeps a machine on, as its status lists it. See docs/design/claims.md and docs/design/power-off.md."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The table of all guards, and the pure functions that evaluate it. The first guard that blocks decides.
 
-docs/concepts/power-off.md and docs/design/state-machine.md are generated from this table.
+docs/design/power-off.md is generated from this table.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class Result(Enum):
     NO_COMMAND = "No command"
     RECLAIMED = "Drained, then reclaimed for its owner"
     WAITS = "Waits"
-    WAITS_FOR_OFF = "Waits for `keep-off`"
+    WAITS_FOR_OFF = "Waits for `off`"
     WAITS_FOR_SHED_NODES = "Ignored. In a power cut, waits for the nodes that mount it and are being shut down"
     WAITS_FOR_DRAIN = "Waits, as the pool's `drain` specifies"
     DELETES_POD = "The pod is deleted"
@@ -49,7 +49,7 @@ class Guard:
         forced: The result with `--force`, a kill switch or a power cut. With `IGNORED`, the check does not run.
         operations: The operations that the guard applies to.
         stops_unsuspended_job: False if the guard only decides when an operation begins.
-        is_internal: The row is part of every operation, so the user's page and the slot's status leave it out.
+        is_internal: The row is part of every operation, so the docs and the slot's status leave it out.
     """
 
     situation: str
@@ -89,8 +89,8 @@ GUARDS: Final = (
 
     Guard("The node is protected, or it is not certain which machine or power device this is",
           shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
-    Guard("The machine has an owner, and runs a [boot without a claim](../design/boots.md). If it has a "
-          "claim, `keep-off` or a kill switch powers it off instead",
+    Guard("The machine has an owner, and runs a [boot without a claim](boots.md). If it has a "
+          "claim, `off` or a kill switch powers it off instead",
           shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
     Guard("The machine does not respond, and it is a host, is standalone, has an owner, was in use or has never "
           "booted. This row also applies if no shutdown method is configured",
@@ -101,7 +101,7 @@ GUARDS: Final = (
           shutdown.recovering, WAITS, IGNORED),
     Guard("A grace period is active: for a new slot, after a boot without a claim, or after `return`",
           shutdown.waiting_time, WAITS, IGNORED),
-    Guard("A dependent is running, or [has just stopped responding](../design/standalone-machines.md)",
+    Guard("A dependent is running, or [has just stopped responding](standalone-machines.md)",
           use.dependent_running, WAITS, WAITS),
     Guard("The check of a standalone machine or a host reports a guest, even one without a slot",
           use.guest_running, WAITS, WAITS),

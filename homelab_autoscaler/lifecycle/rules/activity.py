@@ -1,4 +1,4 @@
-"""Decides whether a slot's activity check keeps its machine on. See docs/design/activity.md.
+"""Decides whether a slot's activity check keeps its machine on. See docs/design/power-off.md#activity-checks.
 
 The idle release and the shutdown guards wait for an idle answer. Each reports a `Waiting` condition, for which
 `controllers/slot/activity.py` runs the check. The shutdown Job then asks once more. A forced shutdown asks only in its

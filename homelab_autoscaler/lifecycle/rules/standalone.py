@@ -1,4 +1,4 @@
-"""When a standalone machine, a host or a renamed node stays on without a claim. See docs/concepts/power-off.md."""
+"""When a standalone machine, a host or a renamed node stays on without a claim. See docs/design/power-off.md."""
 
 from __future__ import annotations
 

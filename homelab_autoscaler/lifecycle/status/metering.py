@@ -1,7 +1,7 @@
 """Collects the inputs for energy accounting: machine state, meter readings and periods without an operator.
 
 Meters are never polled. Readings come from startup and shutdown Jobs. Without a reading, the slot's estimated watts are
-used, so metering never blocks a status write. See docs/design/energy.md.
+used, so metering never blocks a status write. See docs/guides/energy.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The internals behind an explanation: the input of the decision table, the matching rule, Jobs and the slot lock.
 
-`explain -v` and the web UI show these lines. See docs/design/decision-table.md for the rules.
+`explain -v` and the web UI show these lines. See docs/design/decision-rules.md for the rules.
 """
 
 from __future__ import annotations

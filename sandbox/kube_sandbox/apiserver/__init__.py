@@ -1,7 +1,7 @@
 """An embedded Kubernetes API server for tests and the demo.
 
 Start reading at `server.py`, which wires the parts together, and `pipeline.py`, which routes each request.
-See docs/contributing/sandbox.md for the differences from kube-apiserver.
+See docs/contributing/architecture.md for the differences from kube-apiserver.
 
 Packages:
     transport: The HTTP server and the in-process client.

@@ -1,4 +1,4 @@
 """Simplified versions of the kube-controller-manager controllers. Each one is an ordinary API client.
 
-docs/contributing/sandbox.md lists the behavior that is left out.
+docs/contributing/architecture.md lists the behavior that is left out.
 """

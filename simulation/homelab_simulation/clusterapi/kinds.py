@@ -92,7 +92,7 @@ def _with_required(schema: JsonObject, *required: str) -> JsonObject:
     return {**schema, "required": list(required)}
 
 
-# The spec of a SimulatedChassis. docs/contributing/simulated-machines.md describes the delays and the faults.
+# The spec of a SimulatedChassis. docs/contributing/architecture.md describes the delays and the faults.
 _CHASSIS_SPEC: Final = _object(
     providerID=_STRING,
     bootSeconds=_SECONDS,

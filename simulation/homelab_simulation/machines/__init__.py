@@ -1,4 +1,4 @@
 """Simulated physical machines, each with a power state, a slow or faulty BMC, and a kubelet.
 
-Start reading at `machine.py`. See docs/contributing/simulated-machines.md.
+Start reading at `machine.py`. See docs/contributing/architecture.md.
 """

@@ -205,10 +205,10 @@ def follow_backup(user, pool, cluster):
     cluster.until("the idle timeout has ended", lambda: pool.phase(machine) != "ready")
     cluster.until("the machine is off", lambda: pool.phase(machine) == "off" and not machine.is_on())
 
-    claim, unclaim = restore.splitlines()
-    user.run(claim)
+    set_on, set_auto = restore.splitlines()
+    user.run(set_on)
     assert machine.run("ls /var/tmp/restic/snapshots | wc -l") == "1\n"
-    return unclaim
+    return set_auto
 
 
 def follow_gaming(user, pool, cluster, image):
@@ -247,10 +247,10 @@ def test_readme_tutorial_backup_and_gaming_work_on_the_same_machine(
 
     try:
         outputs = follow_tutorial(user, empty_pool, cluster, machines)
-        unclaim = follow_backup(user, empty_pool, cluster)
+        set_auto = follow_backup(user, empty_pool, cluster)
         follow_gaming(user, empty_pool, cluster, e2e_environment.image)
         cluster.kubectl("delete", "job", "render")
-        user.run(unclaim)
+        user.run(set_auto)
         cluster.until("the idle timeout has ended", lambda: empty_pool.phase(user.machine) != "ready")
         cluster.until("the machine is off", lambda: not user.machine.is_on())
         assert empty_pool.commands(user.machine) == ["on"] * 4

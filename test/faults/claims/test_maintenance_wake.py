@@ -1,4 +1,4 @@
-"""Maintenance wake boots machines that have been off for too long. See docs/design/maintenance-wake.md.
+"""Maintenance wake boots machines that have been off for too long. See docs/guides/maintenance.md#maintenance-wake.
 
 Runs on virtual time, starting at 09:00 UTC.
 """

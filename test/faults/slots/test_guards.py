@@ -1,6 +1,6 @@
 """Every guard has a scenario, and a new guard needs no other change to be reported.
 
-A guard delays or forbids a startup or a shutdown (see docs/design/state-machine.md#guards). A scenario is a function
+A guard delays or forbids a startup or a shutdown (see docs/design/power-off.md). A scenario is a function
 `check_x(cluster, operation)`, where `operation` is "startup" or "shutdown". It creates a situation in which its
 guard must block that operation, and asserts that it does.
 """

@@ -1,4 +1,4 @@
-"""A forced shutdown ignores use, but waits for guests and dependents. See docs/concepts/power-off.md."""
+"""A forced shutdown ignores use, but waits for guests and dependents. See docs/design/power-off.md."""
 
 from datetime import timedelta
 

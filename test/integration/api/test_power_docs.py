@@ -14,7 +14,7 @@ from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.request import PowerAction
 
 PAGES = sorted((DOCS / "guides" / "power").glob("*.md"))
-GENERAL_PAGES = {"index.md", "pod-networks.md", "power-failure.md", "report.md", "shared-devices.md", "test.md"}
+GENERAL_PAGES = {"index.md", "pod-networks.md", "test.md"}
 DRIVER_PAGES = [page.name for page in PAGES if page.name not in GENERAL_PAGES]
 NOT_RUN = {"proxmox.md": {"pveum"}}
 """Programs that exist only on a vendor's machine, so the tests cannot run them."""

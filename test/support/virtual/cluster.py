@@ -408,7 +408,7 @@ class VirtualCluster:
             hardware_ids: The (system UUID, machine ID) that the kubelet reports.
             create_slot: False creates a machine that the operator does not know.
             never_boots: The machine powers on, but its operating system never starts.
-            **behaviour: Other fields of `Behaviour`. See docs/contributing/simulated-machines.md.
+            **behaviour: Other fields of `Behaviour`. See docs/contributing/architecture.md.
         """
         system_uuid, machine_id = hardware_ids
         node = NodeSpec(

@@ -1,6 +1,7 @@
 """The documentation site, the CLI reference and the README."""
 
 import ast
+import json
 import re
 import subprocess
 import sys
@@ -53,6 +54,23 @@ def test_links_in_messages_and_alerts_resolve_in_the_site(site):
         path, _, anchor = docs_link(page, f"{site}/").partition("#")
         html = Path(path).read_text("utf-8")
         assert not anchor or f'id="{anchor}"' in html, page
+
+
+@pytest.mark.slow
+def test_contributor_pages_are_built_but_not_in_the_navigation_or_search(site):
+    for_contributors = re.compile(r"design/|contributing/|CONTRIBUTING\.")
+    indexed = {entry["location"] for entry in json.loads((site / "search/search_index.json").read_bytes())["docs"]}
+    linked = set(re.findall(r'href="([^"]+)"', (site / "index.html").read_text("utf-8")))
+    for pages in (indexed, linked):
+        assert "concepts/when-is-my-machine-on.html" in pages
+        assert [page for page in pages if for_contributors.match(page)] == []
+    assert (site / "design/index.html").exists()
+
+
+def test_page_of_rules_has_at_most_700_words_and_two_tables():
+    text = (DOCS / "concepts/when-is-my-machine-on.md").read_text("utf-8")
+    assert len(text.split()) <= 700
+    assert len(re.findall(r"^\|[ :]*-", text, re.MULTILINE)) <= 2
 
 
 def test_messages_name_pages_only_with_docs_link():

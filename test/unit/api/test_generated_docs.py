@@ -13,7 +13,6 @@ from homelab_api.meta import KubeObject
 from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.phase import RULES
-from homelab_autoscaler.schedule.table import SCHEDULE_RULES
 from homelab_autoscaler.settings import CONFIGURABLE
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -86,13 +85,6 @@ def test_api_reference_lists_every_nested_field(api_page):
     for definition in DEFINITIONS:
         root = definition.to_json()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
         assert {*field_names(root["spec"]), *field_names(root["status"])} <= listed
-
-
-def test_schedule_table_page_lists_every_rule_and_input(generator):
-    page = generator.schedule_table_page()
-    assert re.findall(r"^\| (\w+) \|", page, re.MULTILINE) == [row.number for row in SCHEDULE_RULES]
-    for name in {name for row in SCHEDULE_RULES for name in row.when}:
-        assert f"\n- `{name}`: " in page
 
 
 def test_reference_lists_every_label_annotation_and_taint(generator, api_page):

@@ -131,12 +131,6 @@ def test_message_is_kept_when_only_numbers_change(before, after, kept):
     assert wording.stable_message(after, before) == (before if kept else after)
 
 
-def test_docs_list_every_power_status():
-    page = (ROOT / "docs/reference/power-states.md").read_text(encoding="utf-8")
-    for power in KnownPower:
-        assert f"| {power.value} | `{wording.POWER_REASONS[power]}` |" in page
-
-
 def test_rule_titles_never_call_claimed_machine_off():
     for row in RULES:
         if not row.unrequested and not row.reclaimed:

@@ -39,7 +39,7 @@ ENDED = [
 
 START, STOP = Operation.START_NODE, Operation.SHUTDOWN_NODE
 
-# An independent copy of the table in docs/design/decision-table.md. Columns: rule number, claim, power, usable, phase,
+# An independent copy of the table in docs/design/decision-rules.md. Columns: rule number, claim, power, usable, phase,
 # state, operation.
 SPECIFIED = [
     *[(1, None, OFF, usable, "off", MachineState.SHUTDOWN, None) for usable in (True, False)],

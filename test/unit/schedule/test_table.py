@@ -101,10 +101,8 @@ def test_machine_is_removed_when_schedule_is_closed():
     assert closed <= REMOVAL_ACTIONS
 
 
-def test_every_rule_has_title_action_and_known_phases_and_inputs():
+def test_every_rule_has_known_phases_and_inputs():
     for entry in SCHEDULE_RULES:
-        assert entry.title.endswith("."), entry
-        assert entry.effect, entry
         assert set(entry.phases) <= set(MachinePhase), entry
         assert entry.when.keys() <= {*INPUT_NAMES, "open", "due"}, entry
 
