@@ -1,7 +1,6 @@
 """Power status messages. A machine is called off only after a confirmed shutdown."""
 
 import re
-from pathlib import Path
 
 import pytest
 
@@ -17,7 +16,6 @@ from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
-ROOT = Path(__file__).resolve().parents[3]
 COMPLETED_CLAIM = {"name": "c", "uid": "u", "phase": "completed", "reason": "NodeDeleted"}
 MACHINE_GONE_CLAIM = {"name": "c", "uid": "u", "phase": "failed", "reason": "MachineGone"}
 POWER_UNKNOWN_CONDITIONS = [{"type": "PowerUnknown", "status": "True"}]
@@ -178,7 +176,11 @@ def test_kubelet_reason_and_message_are_truncated(make):
     assert [len(part) for part in observed_power.describe_not_ready(node).split(": ")] == [128, 256]
     assert observed_power.describe_not_ready(make.node("False", "")) == "Ready is False"
     assert (
-        len(re.search(r"\((.*)\)", observed_power.describe_power(make.snapshot(node=make.node("Unknown", "r" * 500))))[1])
+        len(
+            re.search(r"\((.*)\)", observed_power.describe_power(make.snapshot(node=make.node("Unknown", "r" * 500))))[
+                1
+            ]
+        )
         == 128
     )
 
