@@ -4,7 +4,7 @@ The driver publishes commands on the command topic, and the plug publishes its s
 topic, a message on it asks the plug to publish them now.
 
 A message can repeat old data. The broker repeats retained messages, and Zigbee2MQTT adds its cached values
-to every message. See "MQTT messages" in docs/design/power-drivers.md.
+to every message.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Power status messages. A machine is called off only after a confirmed shutdown."""
 
 import re
-from pathlib import Path
 
 import pytest
 
@@ -17,7 +16,6 @@ from homelab_autoscaler.slot.boot_record import Boot
 from homelab_autoscaler.slot.power_off_command import Outcome, PowerOffCommand
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
-ROOT = Path(__file__).resolve().parents[3]
 COMPLETED_CLAIM = {"name": "c", "uid": "u", "phase": "completed", "reason": "NodeDeleted"}
 MACHINE_GONE_CLAIM = {"name": "c", "uid": "u", "phase": "failed", "reason": "MachineGone"}
 POWER_UNKNOWN_CONDITIONS = [{"type": "PowerUnknown", "status": "True"}]
