@@ -3,7 +3,7 @@
 The input of the decision table is derived from it. `snapshot_readers` builds snapshots from the informer caches or
 directly from the API server.
 
-Terms that are used below (docs/reference/glossary.md has more):
+Terms that are used below:
 
 - A pending shutdown means that the operator may have powered the machine on and has no evidence that it is off again.
 - In a reclaim, the person who owns a machine takes it out of the cluster. A return ends the reclaim.

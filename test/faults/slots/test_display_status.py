@@ -11,6 +11,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.views.slot_summary import reported_reason
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 CONTROL_PLANE_LABEL = {"node-role.kubernetes.io/control-plane": ""}
@@ -64,7 +65,7 @@ def test_autoscaler_scale_down_shows_stopping_and_never_starting(cluster, cordon
     ("block", "status", "reason"),
     [
         (lambda cluster: freeze(cluster, 7200), "On", "is frozen until"),
-        (lambda cluster: add_foreign_lock(cluster, "scale-up", 600), "On", "lock"),
+        (lambda cluster: add_foreign_lock(cluster, "scale-up", 600), "On", "busy with another operation"),
         (lambda cluster: patch_node(cluster, {"metadata": {"labels": CONTROL_PLANE_LABEL}}), "Problem", "control"),
     ],
     ids=["freeze", "lock", "control-plane"],
@@ -77,7 +78,7 @@ def test_blocked_shutdown_shows_its_reason_and_causes_no_more_writes(cluster, bl
     writes = len(operator_writes_to(cluster, Node, "m"))
     cluster.run(240)
     assert statuses(cluster)[-1] == status
-    assert reason in cluster.condition(cluster.slot(), "Ready").message
+    assert reason in reported_reason(cluster.slot())
     assert len(operator_writes_to(cluster, Node, "m")) == writes
 
 
