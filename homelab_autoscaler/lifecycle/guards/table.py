@@ -1,6 +1,6 @@
 """The table of all guards, and the pure functions that evaluate it. The first guard that blocks decides.
 
-docs/concepts/power-off.md and docs/design/state-machine.md are generated from this table.
+docs/design/power-off.md is generated from this table.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Guard:
         forced: The result with `--force`, a kill switch or a power cut. With `IGNORED`, the check does not run.
         operations: The operations that the guard applies to.
         stops_unsuspended_job: False if the guard only decides when an operation begins.
-        is_internal: The row is part of every operation, so the user's page and the slot's status leave it out.
+        is_internal: The row is part of every operation, so the docs and the slot's status leave it out.
     """
 
     situation: str
@@ -89,7 +89,7 @@ GUARDS: Final = (
 
     Guard("The node is protected, or it is not certain which machine or power device this is",
           shutdown.protected_or_in_doubt, UNTOUCHED, UNTOUCHED),
-    Guard("The machine has an owner, and runs a [boot without a claim](../design/boots.md). If it has a "
+    Guard("The machine has an owner, and runs a [boot without a claim](boots.md). If it has a "
           "claim, `off` or a kill switch powers it off instead",
           shutdown.owners_boot, Result.RECLAIMED, Result.RECLAIMED),
     Guard("The machine does not respond, and it is a host, is standalone, has an owner, was in use or has never "
@@ -101,7 +101,7 @@ GUARDS: Final = (
           shutdown.recovering, WAITS, IGNORED),
     Guard("A grace period is active: for a new slot, after a boot without a claim, or after `return`",
           shutdown.waiting_time, WAITS, IGNORED),
-    Guard("A dependent is running, or [has just stopped responding](../design/standalone-machines.md)",
+    Guard("A dependent is running, or [has just stopped responding](standalone-machines.md)",
           use.dependent_running, WAITS, WAITS),
     Guard("The check of a standalone machine or a host reports a guest, even one without a slot",
           use.guest_running, WAITS, WAITS),

@@ -92,7 +92,8 @@ def _with_required(schema: JsonObject, *required: str) -> JsonObject:
     return {**schema, "required": list(required)}
 
 
-# The spec of a SimulatedChassis. docs/contributing/simulated-machines.md describes the delays and the faults.
+# The spec of a SimulatedChassis. Its `fault` is Fails, Hangs, NoNode (boots without a kubelet), NeverStops (keeps its
+# finalizer) or NeedsOwner (keeps it unless a Machine owns the object).
 _CHASSIS_SPEC: Final = _object(
     providerID=_STRING,
     bootSeconds=_SECONDS,
