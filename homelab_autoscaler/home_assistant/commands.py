@@ -114,7 +114,7 @@ class CommandRunner:
             log.warning("command not done", reason=str(error))
             verdict, detail = ("Failed", _UNKNOWN_RESULT) if _may_have_written(error) else ("Rejected", str(error))
         else:
-            lines = (operator_warning, *outcome.warnings, *([outcome.summary] if outcome.summary else outcome.messages))
+            lines = (operator_warning, *outcome.warnings, *outcome.messages)
             verdict, detail = "Done", "; ".join(line.rstrip(".") for line in lines if line)
             log.info("command done", result=detail)
         return sanitize_message(f"{verdict} ({CONTROLS[command.control]['name']}): {detail}", MAX_STATE_LENGTH)
