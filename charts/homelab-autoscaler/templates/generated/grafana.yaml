@@ -451,7 +451,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "label_replace(sum by (state) (max by (group, slot, state) (homelab_autoscaler_slot_power_state{job=~\"$job\",group=~\"$group\"})), \"state\", \"NotInCluster\", \"state\", \"NoNode\")",
+              "expr": "sum by (state) (max by (group, slot, state) (homelab_autoscaler_slot_power_state{job=~\"$job\",group=~\"$group\"}))",
               "legendFormat": "{{ "{{" }}state}}",
               "instant": false,
               "range": true
