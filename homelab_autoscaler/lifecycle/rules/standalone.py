@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 LEFT_ON: Final = "LeftOn"
-NO_SHUTDOWN: Final = "the slot has no shutdown, so the operator only wakes the machine"
+NO_SHUTDOWN: Final = "it has no shutdown, so the operator only wakes it"
 HOST_WITHOUT_CHECK: Final = (
     "it is the host of other machines, so only an activity check allows a power-off. Set spec.activityCheck"
 )
@@ -27,7 +27,7 @@ def why_left_on(snapshot: SlotSnapshot) -> str:
         return HOST_WITHOUT_CHECK
     if spec.activity_check is None and not (snapshot.keep_off or snapshot.is_tested_off or snapshot.is_forced_off):
         return (
-            "the slot has no activity check, so only a user or a power cut powers the machine off. Set "
+            "it has no activity check, so only a user or a power cut powers it off. Set "
             f"spec.activityCheck, or run `homelab-autoscaler off {snapshot.slot.name}`"
         )
     return ""

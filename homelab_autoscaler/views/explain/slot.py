@@ -256,7 +256,7 @@ def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: Com
         yield commands.suggest("Return the machine when its owner has finished", "return", slot.name)
     elif _is_misconfigured(snapshot):
         invalid = snapshot.unreadable_requester or slot
-        yield Action(f"Correct the {invalid.resource.kind}", commands.kubectl_on("edit", invalid))
+        yield Action("Correct its configuration", commands.kubectl_on("edit", invalid))
     elif status is DisplayStatus.STOPPING and node and not snapshot.decision_input().shutdown_in_flight:
         selector = f"--field-selector=spec.nodeName={node_name}"
         yield Action("List the remaining pods", commands.kubectl("get", "pods", "-A", selector))

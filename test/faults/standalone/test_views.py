@@ -76,7 +76,7 @@ def surfaces(cluster):
     """Return the lines that users see, by where they see them."""
     objects = [cluster.slot(), *cluster.claims(), cluster.get(NodeReclaim, "m"), cluster.scheduled_machine()]
     statuses = [obj.status for obj in objects if obj]
-    page = render("machine", "page", web_detail(cluster), [], DataStatus(None, (), ()), cluster.time.now(), None)
+    page = render("machine", "page", web_detail(cluster), [], DataStatus(None, (), (), ""), cluster.time.now(), None)
     tables = "".join(run_cli(cluster, f"status {flags}") for flags in ("", "-o wide", "--on"))
     return {
         "status": [" ".join(line.split()) for line in tables.splitlines() if line.startswith("m ")],
@@ -119,11 +119,11 @@ EXPIRED = ["on m --for 2m", 150]
 
 # The slot, the steps (seconds, an event or a command), and what users must see afterwards.
 STATES = {
-    "off": (CHECKED, [], ["status: m Off Off", "running=False", "stays off until it is requested", "SKIP Probes"]),
+    "off": (CHECKED, [], ["status: m Off auto", "running=False", "stays off until it is requested", "SKIP Probes"]),
     "booting": (
         CHECKED,
         ["on m --for 1h", 15],
-        ["Booting NoResponse .* does not respond", "as soon as its probes succeed", "explain: +a user, until .*Mar"],
+        ["m Starting on .* requested by a user", "as soon as its probes succeed", "explain: +a user .*, until .*Mar"],
     ),
     "ready": (
         CHECKED,
@@ -133,7 +133,7 @@ STATES = {
             "m - on it responds",
             "1 of 1 machines on, 1 requested",
             "running=True",
-            "When no request counts any more, it is powered off",
+            "When its last request ends, it is powered off",
             "PASS Probes",
         ],
     ),
@@ -145,12 +145,12 @@ STATES = {
     "readiness fails": (
         CHECKED,
         [ON, "break service", 30],
-        ["NotReady On .* the service is not ready", "running=True", "FAIL Probes"],
+        ["m Problem on .* the service is not ready", "running=True", "FAIL Probes"],
     ),
     "found not ready": (
         CHECKED,
         ["break service", "press button", 130, "on m", 10],
-        ["was already on", "FAIL Probes"],
+        ["m On on .* service is not ready", "FAIL Probes"],
     ),
     "silent": (CHECKED, [ON, "silence", 20], ["running=None", "never causes a power-off", "FAIL Probes"]),
     "released while silent": (
@@ -158,7 +158,7 @@ STATES = {
         [ON, "silence", 20, "auto m --wait", 30],
         ["off only if it responds", "Error: m is not off", "m - maybe"],
     ),
-    "in use": (CHECKED, ["use", *EXPIRED], ["KeptOn On .* in use: smbd", "off m --force"]),
+    "in use": (CHECKED, ["use", *EXPIRED], ["m On auto .* in use: smbd", "off m --force"]),
     "forced": (
         CHECKED,
         [ON, "use", "auto m --timeout 30s", "off m --force --wait"],
@@ -168,50 +168,50 @@ STATES = {
     "no check, claimed": (
         NO_CHECK,
         ["on m --for 1h --wait"],
-        ["any more, it is left on", "off m", "WARN ActivityCheck"],
+        ["ends, it is left on", "off m", "WARN ActivityCheck"],
     ),
     "no check": (
         NO_CHECK,
         [*EXPIRED, "auto m"],
-        ["Only a user or a power cut", "off m --for", "menu: Power off", "running=True"],
+        ["Only a user or a power cut", "off m --for", "menu: Set to off", "running=True"],
     ),
     "no check, released": (NO_CHECK, [ON, "auto m", 60], ["output: .* will be left on", "running=True"]),
-    "kept off": (NO_CHECK, [*EXPIRED, "off m --wait"], ["output: .* m is off", "off because it is kept off"]),
+    "kept off": (NO_CHECK, [*EXPIRED, "off m --wait"], ["output: .* m is off", "m is Off: set to off"]),
     "wake-only, claimed": (
         WAKE_ONLY,
         ["on m --for 1h --wait"],
-        ["left on, because .* no shutdown", "menu: Release"],
+        ["left on, because .* no shutdown", "menu: Set to auto"],
     ),
     "wake-only": (
         WAKE_ONLY,
         [ON, "auto m", 10],
-        ["will be left on", "m is released", "never powers it off"],
+        ["will be left on", "m is set to auto", "never powers it off"],
     ),
     "wake-only, kept off": (
         WAKE_ONLY,
         [ON, "off m --wait", 10],
-        ["only prevents a power-on", "Error: m is not off"],
+        ['only means "do not wake"', "Error: m is not off"],
     ),
-    "wake-only, asleep": (WAKE_ONLY, [*EXPIRED, "press button", 100], ["m Off Off", "running=False"]),
-    "failed boot": (CHECKED, ["silence", "claim once", 700], ["may be on or off", "running=None", "FAIL Probes"]),
+    "wake-only, asleep": (WAKE_ONLY, [*EXPIRED, "press button", 100], ["m Off auto", "running=False"]),
+    "failed boot": (CHECKED, ["silence", "claim once", 700], ["m is Problem", "running=None", "FAIL Probes"]),
     "failed service": (
         CHECKED,
         ["break service", "claim once", 700],
-        ["Off Off .* the last claim failed"],
+        ["m Off auto .* last run failed"],
     ),
     "failed service, kept off": (
         CHECKED,
         ["break service", "claim once", 700, "off m --wait"],
         ["output: .* m is off"],
     ),
-    "frozen": (CHECKED, [ON, "freeze pool --for 1h", "auto m", 5], ["has not been released yet", "The freeze ends"]),
-    "power cut": (NO_CHECK, ["add UPS", ON, "cut power", 100], ["is off because .* power cut"]),
+    "frozen": (CHECKED, [ON, "freeze pool --for 1h", "auto m", 5], ["m is On: pool pool is frozen", "The freeze ends"]),
+    "power cut": (NO_CHECK, ["add UPS", ON, "cut power", 100], ["m is Off: .* power cut"]),
     "reclaimed": (CHECKED, [ON, "reclaim m --yes --wait"], ["output: .* m is reclaimed", "running=True"]),
     "returned": (CHECKED, [ON, "reclaim m --yes --wait", "return m --wait"], ["back in its pool"]),
     "not allowed": (
         CHECKED,
         [ON, "forbid probes", 5, "off m --wait"],
-        ["Error: m is not off", "m Unmanaged Unknown", "m - maybe", "running=None", "FAIL Probes .*probes.allowed"],
+        ["Error: m is not off", "m Problem off", "m - maybe", "running=None", "FAIL Probes .*probes.allowed"],
     ),
     "window open": (NO_CHECK, ["add schedule", 400], ["Skip this window: .* left on"]),
     "window closed": (NO_CHECK, ["add schedule", 1300], ["Only a user or a power cut"]),
@@ -242,7 +242,7 @@ def test_all_surfaces_describe_the_state_without_a_node(cluster, state):
     missing = [pattern for pattern in expected if not re.search(pattern, "\n".join(lines))]
     assert not missing, "\n".join([str(missing), *lines])
     if slot is WAKE_ONLY:
-        assert not re.search("Power (it )?off|doctor: (WARN|FAIL)", "\n".join(lines))
+        assert not re.search("is powered off|Power it off|doctor: (WARN|FAIL)", "\n".join(lines))
         assert {key.split()[-1] for key in metrics["slot_condition"]} <= {
             "Ready",
             "Observed",
@@ -384,14 +384,14 @@ def test_explain_follows_the_chain_between_pod_guest_and_host(cluster):
     cluster.add_standalone_machine()
     cluster.add_machine("vm", slot={"dependsOn": ["m"]})
     add_pod(cluster, "build")
-    assert_prints(cluster, "explain pod/build", "waits for machine vm.*waiting for its host m.*m is Booting")
-    assert_prints(cluster, "explain vm", "pod lab/build.*its host m.*m is Booting")
+    assert_prints(cluster, "explain pod/build", "waits for machine vm.*waiting for its host m.*m is Starting")
+    assert_prints(cluster, "explain vm", "its host m.*pod lab/build.*m is Starting")
     cluster.run(130)
-    assert_prints(cluster, "explain m", r"^m is on .*\(vm\).* vm is on and ready because pod lab/build")
+    assert_prints(cluster, "explain m", r"^m is On: .*\(vm\).* vm is On: requested by pod lab/build")
     assert web_detail(cluster).explanation.summary == run_cli(cluster, "explain m").splitlines()[0]
     assert_prints(cluster, "auto m --wait", r"still requested by.*depends on it \(vm\)")
     assert_prints(cluster, "off m --force --timeout 10s", "when no guest runs on it.*vm depends on this machine")
-    assert_prints(cluster, "explain m", "vm depends on this machine.*because pod lab/build")
+    assert_prints(cluster, "explain m", "vm depends on this machine.*requested by pod lab/build")
 
 
 @pytest.mark.exhaustive
@@ -431,10 +431,10 @@ def test_explain_covers_pods_that_name_or_mount_a_machine(cluster):
     assert_prints(cluster, "explain pod/stuck", 'needs machine m .* annotation.* no effect.*"typo" does not exist')
     cluster.apply_group(wakeOnDemand={}, minSize=2)
     cluster.run(90)
-    assert_prints(cluster, "explain pod/backup", "m is Ready")
-    assert_prints(cluster, "explain m", "because pod lab/backup.*never ends, scale")
+    assert_prints(cluster, "explain pod/backup", "m is On")
+    assert_prints(cluster, "explain m", "requested by pod lab/backup.*never ends, scale")
     assert_prints(cluster, "auto m --wait", "still requested by.*pod lab/backup")
     assert not [line for line in doctor(cluster) if not line.startswith("PASS")]
     assert_prints(cluster, "off m --timeout 10s", "timed out.*mounts its share")
-    assert_prints(cluster, "explain m", "^m stays on [^\n]*mounts its share")
+    assert_prints(cluster, "explain m", "^m is On: [^\n]*mounts its share")
     assert not NODE_WORDS.search(str(surfaces(cluster)["page"]))
