@@ -174,7 +174,8 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
         assert body["metadata"]["labels"]["team"] == "a"
         if kind.endswith("RoleBinding"):
             assert (body["roleRef"]["kind"], namespace, body["roleRef"]["name"]) in manifests
-            assert all((entry["kind"], entry["namespace"], entry["name"]) in manifests for entry in body["subjects"])
+            accounts = [entry for entry in body["subjects"] if entry["name"] != "system:authenticated"]
+            assert all((entry["kind"], entry["namespace"], entry["name"]) in manifests for entry in accounts)
         if kind == "Service":
             assert body["spec"]["selector"].items() & pod["metadata"]["labels"].items()
     assert (
