@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from markdown_it import MarkdownIt
-from mkdocs.structure.files import File
+from mkdocs.structure.files import File, InclusionLevel
 
 if TYPE_CHECKING:
     from mkdocs.config.defaults import MkDocsConfig
@@ -69,7 +69,7 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
 
 def on_page_content(html: str, page: Page, **_: object) -> str:
     """Keep the pages that the navigation leaves out, which are for contributors, out of the search too."""
-    if page.file.inclusion.is_not_in_nav():
+    if page.file.inclusion is InclusionLevel.NOT_IN_NAV:
         page.meta["search"] = {"exclude": True}
     return html
 
