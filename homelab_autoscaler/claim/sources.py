@@ -45,7 +45,12 @@ class Source:
 MANUAL: Final = Source(Call.MANUAL, "a user", "until its mode is changed", Reason.UNCLAIMED)
 SCRIPT: Final = Source(Call.SCRIPT, "a command", "until the command exits")
 POWER_TEST: Final = Source(Call.POWER_TEST, "a power test", "until a test has passed")
-ADOPTION: Final = Source(Call.ADOPT, "its adoption", "until it is idle, or you run `auto` for it", Reason.UNCLAIMED)
+ADOPTION: Final = Source(
+    Call.ADOPT,
+    "the operator (it found the machine running)",
+    "until you run `auto` for it or its pool scales down",
+    Reason.UNCLAIMED,
+)
 MANUAL_POWER_ON: Final = Source(Call.MANUAL_POWER_ON, "a manual power-on", "")
 AUTOSCALER: Final = Source(Call.INCREASE_SIZE, "Cluster Autoscaler", "until it is scaled down", Reason.IDLE)
 SCHEDULE: Final = Source(Call.SCHEDULE, "a schedule", "until its window closes", Reason.SCHEDULE_ENDED)

@@ -309,7 +309,7 @@ CLAIM_SUPERSEDED: Final = "ClaimSuperseded"
 
 def publish_created_event(recorder: EventRecorder, claim: NodeClaim) -> None:
     """Publish the ClaimCreated event. Call this once the claim has its attempt number."""
-    message = f"machine {claim.slot_name} was claimed by {source_of(claim).description}"
+    message = f"machine {claim.slot_name} was requested by {source_of(claim).description}"
     if claim.status.attempt > 1:
         message += f". This is attempt {claim.status.attempt} to boot it"
     recorder.event(claim, "Normal", CLAIM_CREATED, message)

@@ -98,9 +98,12 @@ def summarize_slot(
 def reported_reason(slot: Node) -> str:
     """Return the reason for the slot's status. `lifecycle/status/display_status.py` words it."""
     ready = find_condition(slot.status.conditions, SlotCondition.READY)
-    # The API server may reject the status of a slot that cannot be parsed.
-    reason = (ready and ready.message) or slot.spec.unsupported_reason
-    return sanitize_message(reason) or "not reconciled yet; check that the operator is running"
+    reported, invalid = ready.message if ready else "", sanitize_message(slot.spec.unsupported_reason or "")
+    # The API server may reject the status of a slot that cannot be parsed, so the reported reason can be outdated.
+    return (
+        sanitize_message(reported if invalid in reported else invalid)
+        or "not reconciled yet; check that the operator is running"
+    )
 
 
 def describe_machine(slot: Node) -> str:

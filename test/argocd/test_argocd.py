@@ -120,7 +120,7 @@ def test_chart_is_synced_and_healthy_and_a_sync_keeps_the_ca_bundle(argo, world)
     assert len({hook["clientConfig"]["caBundle"] for obj in versions for hook in obj["webhooks"]}) == 1
 
 
-def test_pool_stays_synced_through_a_power_cycle_a_keep_off_and_a_reclaim(argo, world, name):
+def test_pool_stays_synced_through_a_power_cycle_mode_off_and_a_reclaim(argo, world, name):
     write(argo, name, *example_pool(world, name))
     argo.add_pools(name)
 
@@ -138,7 +138,7 @@ def test_pool_stays_synced_through_a_power_cycle_a_keep_off_and_a_reclaim(argo, 
     assert world.commands(name) == ["off", "on", "off", "on"]
 
 
-def test_schedule_stays_synced_through_a_keep_off_and_a_reclaim(argo, world, name, sync_options):
+def test_schedule_stays_synced_through_mode_off_and_a_reclaim(argo, world, name, sync_options):
     def is_enabled():
         return world.client.get(ScheduledMachine, name, POOLS_NAMESPACE).spec.is_enabled
 

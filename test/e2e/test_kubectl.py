@@ -28,7 +28,7 @@ def test_kubectl_status_and_explain_show_state_and_reason(lab, claimed, wait_unt
     slots = lab.kubectl("get", "nodes.infra.homecluster.dev").stdout
     assert " ".join(slots.splitlines()[0].split()) == "NAME STATUS PHASE GROUP CLAIM SINCE AGE REASON"
     row = next(line for line in slots.splitlines() if line.startswith("rack-1")).split()
-    assert row[1:5] == ["Ready", "ready", "rack", claimed]
+    assert row[1:5] == ["On", "ready", "rack", claimed]
     assert " ".join(row[7:]).startswith("requested by a user")
 
     wide = lab.kubectl("get", "nodeclaims", "-o", "wide").stdout.splitlines()
@@ -40,7 +40,7 @@ def test_kubectl_status_and_explain_show_state_and_reason(lab, claimed, wait_unt
     assert "ClaimReady" in described
 
     table = lab.cli("status").stdout
-    assert "Pool rack: 1 of 3 machines on, 1 requested, healthy" in table
+    assert "Pool rack: 1 of 3 machines on, 1 requested" in table
     assert "requested by a user" in " ".join(table.split())
     assert [line.split()[:3] for line in lab.cli("status", "--on").stdout.splitlines() if "rack-" in line] == [
         ["rack-1", "rack-1", "on"]

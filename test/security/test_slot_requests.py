@@ -79,7 +79,7 @@ def test_claimer_can_change_nothing_else_in_a_slot(cluster, claimer, author):
     assert claimer.api.request("PATCH", f"{SLOTS}/applied", body=new, **options).status == 403
 
 
-def test_claimer_cannot_forge_force_or_change_a_keep_off(write, claimer):
+def test_claimer_cannot_forge_force_or_change_mode_off(write, claimer):
     for before, after, denial in (
         (None, '{"adopted":true}', "only the operator"),
         (None, '{"untested":true}', NEEDS_UPDATE),

@@ -172,8 +172,8 @@ def auto(
     """Let pods, schedules and running commands decide when machines are on. This is the default mode.
 
     The command lists what still requests each machine. If nothing does, the machine is powered off once it is not in
-    use. For machines that you name, it also ends the requests that keep a new machine on: its adoption, and the wait
-    for its first power test.
+    use. For machines that you name, it also ends the requests that keep a new machine on because it was found running
+    or has not passed a power test.
 
     Examples:
         # End `on` or `off` for two machines

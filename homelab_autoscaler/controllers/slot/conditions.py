@@ -255,7 +255,7 @@ def orphaned_shutdown_condition(snapshot: SlotSnapshot) -> Condition | None:
         return None
     message = (
         f"the machine may have been powered on for a claim (UID {snapshot.boot.claim_uid}) that was force-deleted or "
-        "lost its finalizer. Unless it is claimed, it will be powered off before it becomes available again"
+        "lost its finalizer. Unless it is requested, it will be powered off before it becomes available again"
     )
     return new_condition(SlotCondition.SHUTDOWN_PENDING, True, "ClaimMissing", message)
 

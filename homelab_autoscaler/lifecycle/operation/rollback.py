@@ -68,7 +68,7 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
     """
     remove_own_cordon(deps, snapshot)
     unlock_as_aborted(deps, snapshot)
-    message = reason or f"machine {snapshot.slot.name} was claimed again"
+    message = reason or f"machine {snapshot.slot.name} was requested again"
     deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, message)
 
 

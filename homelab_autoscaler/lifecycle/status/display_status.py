@@ -171,7 +171,7 @@ def _describe_shutdown(snapshot: SlotSnapshot, conditions: Sequence[Condition], 
     is_sent = snapshot.decision_input().shutdown_in_flight and not has_suspended_job
     if not is_sent and _is_shutdown_blocked(snapshot, conditions, settings):
         if snapshot.is_running:
-            return Display(DisplayStatus.ON, "its power-off is delayed")
+            return Display(DisplayStatus.ON, "")
         return Display(DisplayStatus.PROBLEM, "it does not respond, and no shutdown was confirmed")
     is_draining = snapshot.needs_drain and snapshot.is_running and not (is_sent or has_suspended_job)
     return Display(DisplayStatus.STOPPING, "evicting its pods" if is_draining else "shutting down")

@@ -91,8 +91,9 @@ def explain_slot(
     reclaim_reason = f" ({sanitize_message(reclaim.spec.reason)})" if reclaim and reclaim.spec.reason else ""
     chain = [f"{describe_machine(other.slot)}." for other in active_dependents(snapshot)]
     chain += describe_awaited_hosts(slot, snapshot.related_slot) if snapshot.awaited_host else ()
+    if snapshot.unsupported_spec and sanitize_message(snapshot.unsupported_spec) not in describe_machine(slot):
+        chain.append(sentence(sanitize_message(snapshot.unsupported_spec)))
     summary = " ".join([f"{describe_machine(slot)}{reclaim_reason}.", *chain])
-    (entry for entry in _abnormal_conditions(snapshot) if entry.message.rstrip(".") not in summary)
     unmentioned = (entry for entry in _abnormal_conditions(snapshot) if entry.message.rstrip(".") not in summary)
     maintenance = maintenance_report(snapshot, settings, others)
     next_step = _next_step(snapshot, status, closed_schedule)
@@ -102,7 +103,7 @@ def explain_slot(
     return Explanation(
         namespace=slot.namespace,
         name=slot.name,
-        status=slot.status.display_status,
+        status=status if snapshot.unsupported_spec else slot.status.display_status,
         summary=summary,
         requests=request_reports(snapshot.slot),
         power_off_delays=delay_lines(snapshot.slot),

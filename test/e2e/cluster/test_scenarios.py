@@ -44,7 +44,7 @@ def test_install_runs_operator_off_managed_machines_and_sends_no_power_command(
     installation.doctor()
 
 
-def test_running_machines_are_adopted_and_stay_on_until_unclaimed(empty_pool, installation, machines):
+def test_running_machines_are_adopted_and_stay_on_until_auto(empty_pool, installation, machines):
     pool = empty_pool
     installation.install()
     set_power_manually(*machines, on=True)

@@ -21,7 +21,7 @@ def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):
 
 
 @pytest.mark.exhaustive
-def test_keep_off_combined_with_other_features_keeps_every_guarantee():
+def test_mode_off_combined_with_other_features_keeps_every_guarantee():
     result = run_seed(1, opt_in=True, keep_off=True)
     assert not result.violations, result.timeline
 

@@ -140,7 +140,7 @@ class TestOneClaim:
         wait_until_off(cluster)
         assert cluster.commands() == ["on", "off"]
 
-    def test_unclaim_leaves_a_machine_on_until_its_script_ends(self, cluster):
+    def test_auto_leaves_a_machine_on_until_its_script_ends(self, cluster):
         cluster.add_standalone_machine(**FAST)
         run_cli(cluster, "on m --wait")
         script = start_script(cluster)
@@ -265,7 +265,7 @@ class TestUserSetting:
         run_cli(cluster, command)
         assert (len(stored(cluster).scripts), bool(stored(cluster).on or stored(cluster).off)) == (1, True)
 
-    def test_applied_claim_sets_on_and_unclaim_ends_it(self, cluster):
+    def test_applied_claim_sets_on_and_auto_ends_it(self, cluster):
         add_machine(cluster)
         cluster.create_manual_claim("mine")
         wait_until_ready(cluster)

@@ -71,7 +71,7 @@ def test_command_runs_once_the_machine_is_ready(cluster, capfd):
     assert capfd.readouterr().err.endswith("m is ready\nstarted\n")
 
 
-def test_script_does_not_end_a_keep_off(cluster, cli):
+def test_script_does_not_end_mode_off(cluster, cli):
     add_machine(cluster)
     cli("off", "m")
     with pytest.raises(CommandError, match=r"not run.*set to off"):

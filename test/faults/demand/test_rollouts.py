@@ -233,7 +233,7 @@ def test_blocked_wake_is_reported_and_follows_later(cluster, block, text):
 
 
 @pytest.mark.exhaustive
-def test_wake_that_a_keep_off_interrupts_continues_when_it_ends(cluster):
+def test_wake_that_mode_off_interrupts_continues_when_it_ends(cluster):
     agent = sleeping_pool(cluster)
     agent.set_image("v2", NEVER_READY)
     cluster.run(8)

@@ -70,7 +70,7 @@ def test_running_nas_is_adopted_like_a_node_and_stays_on(cluster):
     wait_until_off(cluster, within=120)
 
 
-def test_unclaim_leaves_the_nas_on_until_its_script_ends(cluster):
+def test_auto_leaves_the_nas_on_until_its_script_ends(cluster):
     cluster.add_standalone_machine(**FAST)
     modes.set_on(user(cluster), cluster.slot(), None)
     wait_until_ready(cluster)
@@ -87,7 +87,7 @@ def test_unclaim_leaves_the_nas_on_until_its_script_ends(cluster):
 
 
 @pytest.mark.parametrize("first", ["pod", "user"])
-def test_rest_of_the_idle_timeout_applies_after_unclaim(cluster, first):
+def test_rest_of_the_idle_timeout_applies_after_auto(cluster, first):
     add_pool_for_pods(cluster)
     steps = [
         lambda: create_pending_pod(cluster.client, "work"),
@@ -106,7 +106,7 @@ def test_rest_of_the_idle_timeout_applies_after_unclaim(cluster, first):
     assert created_claims(cluster) == 1
 
 
-def test_no_idle_timeout_applies_after_unclaim_if_no_pod_has_needed_the_machine(cluster):
+def test_no_idle_timeout_applies_after_auto_if_no_pod_has_needed_the_machine(cluster):
     add_pool_for_pods(cluster)
     modes.set_on(user(cluster), cluster.slot(), None)
     wait_until_ready(cluster)

@@ -197,7 +197,7 @@ def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
 
 @pytest.mark.matrix
 @pytest.mark.parametrize("moment", ["off", "draining", "operator down"])
-def test_unclaim_during_a_power_cut_keeps_the_machine_off_afterwards(cluster, moment):
+def test_auto_during_a_power_cut_keeps_the_machine_off_afterwards(cluster, moment):
     boot(cluster)
     protect_pod(cluster)
     report(cluster, LOW_BATTERY, 10)

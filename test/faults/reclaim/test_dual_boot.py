@@ -168,13 +168,13 @@ def test_report_ends_after_owner_has_shut_down_other_system(cluster, resolution)
 
 
 @pytest.mark.slow
-def test_unclaim_reports_that_power_off_needs_the_kubelet(cluster):
+def test_auto_reports_that_power_off_needs_the_kubelet(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     reboot(cluster, with_kubelet=False)
     cluster.run(60)
-    (message,) = modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot()).messages
-    assert "only if its kubelet is running" in message
+    messages = modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot()).messages
+    assert "only if its kubelet is running" in " ".join(messages)
 
 
 @pytest.mark.exhaustive

@@ -151,7 +151,7 @@ def test_return_gives_suspended_boot_to_cluster(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=700, step=20)
 
 
-def test_owners_boot_without_a_claim_survives_a_forced_keep_off(cluster):
+def test_owners_boot_without_a_claim_survives_off_with_force(cluster):
     add_pc(cluster)
     power_on(cluster)
     modes.set_off(Actor(cluster.client, cluster.clock), cluster.slot(), None, force=True)

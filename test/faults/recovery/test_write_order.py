@@ -159,7 +159,7 @@ def test_claim_emits_one_detailed_event_per_transition(claim_lifecycle):
     ]
     created, booting, ready, completed = (event.message for event in claim_lifecycle.events)
     deadline = "2026-03-04T09:12:12Z"
-    assert created == "machine m was set to on by a user"
+    assert created == "machine m was requested by a user"
     assert booting == f"machine m is being powered on, and must be ready by {deadline}"
     assert "after 1m" in ready
     assert completed.endswith("because a user released the machine")

@@ -323,7 +323,7 @@ def test_refusal_after_a_before_container_proves_nothing(cluster):
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.parametrize("ending", ["undo", "expiry", "claim"])
-def test_end_of_a_keep_off_cancels_its_blocked_drain(cluster, ending):
+def test_end_of_mode_off_cancels_its_blocked_drain(cluster, ending):
     boot(cluster, call=Call.MANUAL, drain={"timeout": "10s"})
     block_drain(cluster)
     until = cluster.time.now() + timedelta(seconds=33) if ending == "expiry" else None

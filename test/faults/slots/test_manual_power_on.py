@@ -214,7 +214,7 @@ def test_node_that_turns_not_ready_just_before_its_suspend_is_no_wake(cluster):
     assert (cluster.get(NodeReclaim, "m"), cluster.power()) == (None, "off")
 
 
-def test_power_button_during_keep_off_keeps_the_machine_on_until_a_later_keep_off(pool):
+def test_power_button_during_mode_off_keeps_the_machine_on_until_off_is_set_again(pool):
     pool.add_machine(boot_seconds=3)
     user = Actor(pool.client, pool.clock)
     modes.set_off(user, pool.slot(), None)

@@ -123,7 +123,7 @@ def test_ready_message_names_the_requester_or_the_wait(cluster):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("seconds", [8, 150], ids=["interrupted", "completed"])
 @pytest.mark.parametrize("slot", [None, {"killIfCommands": ["steam"]}])
-def test_no_status_is_degraded_for_argo_cd_during_keep_off_and_reclaim(cluster, seconds, slot):
+def test_no_status_is_degraded_for_argo_cd_during_mode_off_and_reclaim(cluster, seconds, slot):
     cluster.shuffle("a")
     cluster.restart()
     # Without the reclaim agent, the operator has no Role for the agent's ConfigMaps.

@@ -182,7 +182,7 @@ def test_forced_shutdown_ignores_the_wait_after_a_return(cluster, cause):
     expect_power_off(cluster)
 
 
-def test_recovery_from_a_power_cut_delays_keep_off_but_not_force(cluster):
+def test_recovery_from_a_power_cut_delays_mode_off_but_not_force(cluster):
     start(cluster)
     answer(cluster, GUEST)
     force(cluster)

@@ -60,6 +60,10 @@ def wait_for(cluster, status, within=400, slot="m"):
     cluster.until(status, lambda: cluster.slot(slot).status.display_status == status, within)
 
 
+def wait_until_ready(cluster, within=400):
+    cluster.until("ready", lambda: cluster.slot().status.phase == "ready", within)
+
+
 def claim_of(cluster, slot="m"):
     return next((claim for claim in cluster.claims() if claim.slot_name == slot and claim.wants_machine), None)
 
@@ -70,7 +74,7 @@ def requesters(cluster):
 
 def wake(cluster, need=MOUNT):
     add_pod(cluster, need)
-    wait_for(cluster, "Ready")
+    wait_until_ready(cluster)
     cluster.run(5)
 
 
@@ -108,7 +112,7 @@ def test_pod_wakes_machine_and_keeps_it_on_until_the_idle_timeout(cluster, need)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_claimed", [True, False])
-def test_mount_blocks_keep_off_and_drain_timeout_but_not_force(cluster, is_claimed):
+def test_mount_blocks_mode_off_and_drain_timeout_but_not_force(cluster, is_claimed):
     cluster.apply_group(wakeOnDemand=None, drain={"timeout": "10s", "onTimeout": "Force"})
     add_pod(cluster)
     cluster.run(3)
@@ -183,7 +187,7 @@ def test_nas_boots_with_the_node_and_goes_last_in_power_cut(cluster):
     cluster.until("off", lambda: "off" in cluster.commands(), within=150)
     assert cluster.power("w") == "off"
     cluster.ups.report(MAINS)
-    wait_for(cluster, "Ready", within=600)
+    wait_until_ready(cluster, within=600)
 
 
 @pytest.mark.exhaustive
@@ -231,7 +235,7 @@ def test_machine_that_falls_asleep_fails_no_claim_and_is_woken_at_once(cluster, 
     assert not cluster.condition(cluster.slot(), "NeedsHuman") or has_shutdown
     add_pod(cluster)
     cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=5 if delay else 30)
-    wait_for(cluster, "Ready", within=30)
+    wait_until_ready(cluster, within=30)
     last = cluster.slot().status.last_claim
     assert last is None or last.last_failure_at is None
 
@@ -243,7 +247,7 @@ def test_machine_that_a_person_has_powered_on_and_off_is_woken_at_once(cluster, 
     cluster.add_machine("guest", slot={"dependsOn": ["m"]})
     cluster.run(10)
     cluster.press_power_button()
-    wait_for(cluster, "Ready")
+    wait_until_ready(cluster)
     assert claim_of(cluster).spec.request.call is Call.MANUAL_POWER_ON
     cluster.press_power_button()
     cluster.run(120)
@@ -254,7 +258,7 @@ def test_machine_that_a_person_has_powered_on_and_off_is_woken_at_once(cluster, 
     }
     requests[requester]()
     cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=15)
-    wait_for(cluster, "Ready", within=30)
+    wait_until_ready(cluster, within=30)
 
 
 @pytest.mark.exhaustive
@@ -288,7 +292,7 @@ def test_failing_readiness_probe_is_reported_and_causes_no_series_of_claims(clus
     assert cluster.reasons().count("ClaimCreated") == 2, "the second claim waits for the running machine"
     assert "readiness probe fails" in pod_events(cluster)[-1]
     cluster.prober.not_ready.clear()
-    wait_for(cluster, "Ready", within=30)
+    wait_until_ready(cluster, within=30)
     assert cluster.commands() == ["on"]
 
 
@@ -359,7 +363,7 @@ def test_mount_counts_while_the_power_state_of_its_node_is_unknown(cluster):
     cluster.add_machine("w", slot={"killIfCommands": ["steam"]})
     cluster.claim_and_wait_until_ready("w")
     add_pod(cluster, node="node-w")
-    wait_for(cluster, "Ready")
+    wait_until_ready(cluster)
     cluster.set_behaviour("w", kubelet_hung=True)
     cluster.run(1200)
     assert (cluster.slot("w").status.display_status, cluster.commands()) == ("Problem", ["on"])
@@ -393,7 +397,7 @@ def start_pod_on_worker(cluster, need=MOUNT, **pool):
     cluster.add_machine("w", group="workers", boot_seconds=5)
     claim = cluster.claim_and_wait_until_ready("w", call=Call.INCREASE_SIZE)
     add_pod(cluster, need, node="node-w")
-    wait_for(cluster, "Ready")
+    wait_until_ready(cluster)
     return claim
 
 

@@ -33,6 +33,10 @@ def wait_for_status(cluster, status, within=900):
     cluster.until(status, lambda: cluster.slot().status.display_status == status, within)
 
 
+def wait_until_ready(cluster, within=900):
+    cluster.until("ready", lambda: cluster.slot().status.phase == "ready", within)
+
+
 def test_claim_powers_machine_on_and_off_without_touching_pending_pods(cluster):
     cluster.add_standalone_machine()
     cluster.create_pod("pending", node="")
@@ -94,14 +98,14 @@ def test_boot_timeout_causes_no_power_off(cluster, fault, minutes):
     assert "off" not in cluster.commands()
     assert "ProbeFailed" in {entry.reason for entry in cluster.slot().status.conditions}
     getattr(cluster.prober, fault).clear()
-    wait_for_status(cluster, "Ready")
+    wait_until_ready(cluster)
 
 
 @pytest.mark.parametrize("minutes", [None, 120])
 def test_claimed_machine_outlasts_network_outage(cluster, minutes):
     cluster.add_standalone_machine()
     claim_for(cluster, minutes) if minutes else cluster.create_claim(call=Call.MANUAL)
-    wait_for_status(cluster, "Ready")
+    wait_until_ready(cluster)
     cluster.prober.silent.add("m")
     cluster.run(1500)
     cluster.prober.silent.clear()
@@ -113,7 +117,7 @@ def test_claimed_machine_outlasts_network_outage(cluster, minutes):
 def test_machine_that_falls_asleep_is_woken_until_its_claim_expires(cluster):
     cluster.add_standalone_machine()
     claim = claim_for(cluster, 30)
-    wait_for_status(cluster, "Ready")
+    wait_until_ready(cluster)
     cluster.press_power_button()
     cluster.until("woken", lambda: cluster.commands() == ["on", "off", "on"], within=30)
     assert [entry.until for entry in cluster.slot().status.requests] == [claim.spec.expires_at]
@@ -166,13 +170,13 @@ def test_machine_without_check_or_shutdown_stays_on_and_blocks_no_deletion(clust
     assert (cluster.claims(), cluster.condition(cluster.slot(), "Waiting").reason) == ([], "LeftOn")
     assert cluster.condition(cluster.slot(), "Ready")
     claim_for(cluster, 60)
-    wait_for_status(cluster, "Ready", within=5)
+    wait_until_ready(cluster, within=5)
     cluster.client.delete(Node, "m", NAMESPACE)
     cluster.until("slot gone", lambda: cluster.slot() is None, within=60)
     assert cluster.commands() == ["on"]
 
 
-def test_only_keep_off_powers_off_machine_without_check(cluster):
+def test_only_mode_off_powers_off_machine_without_check(cluster):
     cluster.add_standalone_machine(slot=NO_CHECK)
     cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.MANUAL))
     cluster.run(900)
@@ -189,7 +193,7 @@ def test_claim_is_shed_and_restored_in_power_cut(cluster, slot, commands):
     cluster.ups.report(LOW_BATTERY)
     cluster.run(200)
     cluster.ups.report(MAINS)
-    wait_for_status(cluster, "Ready")
+    wait_until_ready(cluster)
     assert cluster.commands() == commands
 
 
@@ -211,7 +215,7 @@ def test_magic_packets_end_when_the_probe_succeeds():
         cluster.run(200)
         claim = cluster.create_claim()
         cluster.until("up", lambda: cluster.power() == "up")
-        wait_for_status(cluster, "Ready", within=3)
+        wait_until_ready(cluster, within=3)
         assert not cluster.condition(cluster.refetch(claim), "JobLost")
 
 

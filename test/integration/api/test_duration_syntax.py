@@ -18,12 +18,12 @@ from homelab_autoscaler.cli.app import app
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.settings_flags import env_var_name, parse_seconds, read_settings
 from homelab_autoscaler.home_assistant.commands import Command
-from homelab_autoscaler.home_assistant.devices import Switch
+from homelab_autoscaler.home_assistant.devices import Control
 from homelab_autoscaler.schedule.parser import duration_or_default
 from homelab_autoscaler.settings import CONFIGURABLE, is_duration
 from homelab_autoscaler.slot.annotation_values import read_duration
 from homelab_autoscaler.views.times import format_time_span
-from homelab_autoscaler.web.controls.bodies import ClaimBody
+from homelab_autoscaler.web.controls.bodies import FreezeBody
 
 ROOT = Path(__file__).parents[3]
 NOW, YEAR = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=365)
@@ -35,9 +35,9 @@ INPUTS = {
     "--extend": lambda text: parse_extension("--extend", text),
     "annotations": read_duration,
     "schedules": lambda text: duration_or_default(text, YEAR),
-    "web UI": lambda text: ClaimBody.parse({"for": text}).end(NOW, YEAR) - NOW,
+    "web UI": lambda text: FreezeBody.parse({"for": text}).end(NOW, YEAR) - NOW,
     "Home Assistant": lambda text: (
-        Command.parse(None, Switch.KEEP_OFF, text.encode(), retained=False, received_at=0).duration
+        Command.parse(None, Control.WAKE_FOR, text.encode(), retained=False, received_at=0).duration
     ),
 }
 

@@ -112,10 +112,10 @@ def test_explain_shows_every_machine_and_schedule(plane, capsys):
 
 def test_status_names_the_field_of_an_unreadable_slot(plane, capsys):
     _, output, _ = run(plane, capsys, "status", "m8", "-o", "json")
-    assert json.loads(output)["machines"][0]["message"] == f"InvalidSlot: {DAMAGED['m8'][2]}"
+    assert json.loads(output)["machines"][0]["message"] == DAMAGED["m8"][2]
 
 
-def test_claim_command_warns_about_unreadable_slot(plane, capsys):
+def test_on_command_warns_about_unreadable_slot(plane, capsys):
     code, _, errors = run(plane, capsys, "on", "m9")
     assert code == 0
     assert "does not power m9 on or off: spec.kubernetesNodeName" in errors

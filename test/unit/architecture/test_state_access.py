@@ -100,6 +100,7 @@ READABLE_CONDITIONS = {
     **dict.fromkeys(
         (
             "FROZEN",
+            "JOB_FAILED",
             "JOB_LOST",
             "MACHINE_COMMITTED",
             "NO_CAPACITY",

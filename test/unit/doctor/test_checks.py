@@ -289,7 +289,7 @@ CASES = {
     ),
     "adopted machine": (
         lambda _: {"claims": (NodeClaim.from_json(CLAIM | {"status": {"readyAt": timestamp(-10)}}),)},
-        (DoctorCheck.BOOT_TIME, SKIP, "No current claim"),
+        (DoctorCheck.BOOT_TIME, SKIP, "No running machine"),
     ),
     "probe failed": (
         lambda _: probed(ProbeOutcome.FAILED, "wrong password"),

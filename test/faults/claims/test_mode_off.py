@@ -67,7 +67,7 @@ def request_for_schedule(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("request_machine", [request_for_pod, request_for_min_size, request_for_schedule])
-def test_source_gets_machine_back_only_when_keep_off_expires(cluster, request_machine):
+def test_source_gets_machine_back_only_when_mode_off_expires(cluster, request_machine):
     request_machine(cluster)
     wait_until_ready(cluster)
     keep_off(cluster, minutes=3)
@@ -79,7 +79,7 @@ def test_source_gets_machine_back_only_when_keep_off_expires(cluster, request_ma
     assert cluster.commands() == ["on", "off", "on"]
 
 
-def test_autoscaler_sees_machine_as_free_only_after_keep_off(cluster):
+def test_autoscaler_sees_machine_as_free_only_after_mode_off(cluster):
     add_machine(cluster)
     keep_off(cluster, minutes=1)
     assert not cluster.increase_size()
@@ -132,7 +132,7 @@ def test_unreadable_value_blocks_boots_until_it_is_removed(cluster, request_mach
     wait_until_ready(cluster)
 
 
-def test_keep_off_during_a_power_cut_replaces_an_applied_claim(cluster):
+def test_mode_off_during_a_power_cut_replaces_an_applied_claim(cluster):
     add_machine(cluster, ups={**UPS_SPEC, "resumeAfter": "10s"})
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.ups.report(LOW_BATTERY)
@@ -164,7 +164,7 @@ def test_owner_keeps_a_machine_that_they_power_on_in_an_open_window(cluster):
     assert (cluster.power(), reclaim.spec.source, reclaim.deleting) == ("up", "PowerButton", False)
 
 
-def test_claim_ends_keep_off_even_if_the_cache_lags(cluster):
+def test_on_replaces_off_even_if_the_cache_lags(cluster):
     add_machine(cluster)
     keep_off(cluster)
     cluster.run(1)
