@@ -47,7 +47,7 @@ def test_kubectl_status_and_explain_show_state_and_reason(lab, claimed, wait_unt
     ]
 
     text = " ".join(lab.cli("explain", "rack-1", "-v").stdout.split())
-    assert text.startswith("rack-1 is on and ready because a user requested it.")
+    assert text.startswith("rack-1 is On: requested by a user")
     assert f"{claimed} is ready, source Manual, attempt 1" in text
     assert "homelab-autoscaler auto rack-1" in text
     lab.assert_healthy()

@@ -83,8 +83,8 @@ def test_no_flag_takes_a_duration_as_a_plain_number():
 def test_only_one_module_defines_the_units():
     units = re.compile(r"""\[(?=\w*m)[smhd]{3,}\]|\b[smhd]\|[smhd]\||"[hd]": (\d|timedelta)""")
     files = (file for package in ("api", "homelab_autoscaler") for file in (ROOT / package).rglob("*.py"))
-    # wording.py only ignores numbers when it compares messages.
-    assert {file.name for file in files if units.search(file.read_text())} == {"schema.py", "wording.py"}
+    # observed_power.py only ignores numbers when it compares messages.
+    assert {file.name for file in files if units.search(file.read_text())} == {"schema.py", "observed_power.py"}
 
 
 def duration_fields(schema, path=""):
