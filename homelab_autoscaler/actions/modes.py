@@ -71,7 +71,7 @@ def change_requests(actor: Actor, slot: Node, change: Callable[[Node, StoredRequ
         after = change(current, before)
         if after == before and not why_unreadable(current):
             return Change(current, before, after)
-        # With the new requests, the record may have to name the active claim.
+        # Store the active claim's UID, so that deleting the claim ends the new request.
         after = current_requests(current, claims, actor.clock.now(), after)
         with suppress(ConflictError):
             return Change(
@@ -111,15 +111,15 @@ def _set_on(actor: Actor, slot: Node, choose: Callable[[Node, StoredRequests], O
     )
     until = change.after.on.until if change.after.on else None
     outcome = _report(actor, change, f"on {_describe_end(actor, until)}")
-    cut = find_power_cut(find_pool(actor.client, slot))
-    outcome.warn(_operator_warning(actor, slot, until) or (cut.message if cut else ""))
+    outcome.warn(_operator_warning(actor, slot, until) or _power_cut_warning(actor, slot))
     if slot.spec.unsupported_reason:
         problem = f"{slot.spec.unsupported_reason}. {UNREADABLE_FIX}"
         outcome.warn(f"the operator does not power {slot.name} on or off: {problem}.")
     if not outcome.warnings:
         hosts = f" after {', '.join(slot.spec.depends_on)}" if slot.spec.depends_on else ""
+        caveat = ", unless it is running" if slot.status.display_status is DisplayStatus.PROBLEM else ""
         is_up = slot.status.display_status in {DisplayStatus.ON, DisplayStatus.STARTING}
-        outcome.messages.append(f"{slot.name} {'stays on' if is_up else f'will be powered on{hosts}'}")
+        outcome.messages.append(f"{slot.name} {'stays on' if is_up else f'will be powered on{hosts}{caveat}'}")
     return outcome
 
 
@@ -134,7 +134,7 @@ def with_retry(slot: Node, record: StoredRequests) -> StoredRequests:
 
 def check_may_power_on(actor: Actor, slot: Node) -> None:
     """Raise ActionError if a reclaim, a kill switch or a power cut would overrule a user's request."""
-    # The slot's phase alone lags behind a return.
+    # The phase stays reclaimed briefly after the machine is returned, so also check the NodeReclaim.
     reclaim = find_reclaim(actor.client, slot) if slot.status.phase is SlotPhase.RECLAIMED else None
     if reclaim is not None and not reclaim.deleting:
         raise ActionError(f"{slot.name} cannot be powered on: it is reclaimed. Return it first.")
@@ -145,16 +145,16 @@ def check_may_power_on(actor: Actor, slot: Node) -> None:
         raise ActionError(rejection)
 
 
-def set_auto(actor: Actor, slot: Node, *, ends_setup: bool = True) -> Outcome:
+def set_auto(actor: Actor, slot: Node, *, end_initial_requests: bool = True) -> Outcome:
     """Let the machine follow its other requests, and list them.
 
-    `ends_setup` also ends an adoption and the wait for a power test. Use it only if a person has named this machine,
-    because an untested machine may never power on again.
+    `end_initial_requests` also ends an adoption and the wait for a power test. Use it only if the user has named this
+    machine and not its pool, because an untested machine may never power on again.
     """
 
     def clear(_: Node, record: StoredRequests) -> StoredRequests:
         record = replace(record, on=None, off=None)
-        return replace(record, adopted=False, untested=False) if ends_setup else record
+        return replace(record, adopted=False, untested=False) if end_initial_requests else record
 
     change = change_requests(actor, slot, clear)
     outcome = _report(actor, change, "auto")
@@ -167,7 +167,7 @@ def set_auto(actor: Actor, slot: Node, *, ends_setup: bool = True) -> Outcome:
         caveat = ", unless it runs pods" if not slot.spec.probe and pool and pool.reports_connected_autoscaler else ""
         outcome.messages.append(f"{slot.name} will be {describe_power_off(slot, by_user=False)}{caveat}")
         outcome.messages += _known_use(change.slot)
-    outcome.warn(_operator_warning(actor, slot))
+    outcome.warn(_operator_warning(actor, slot) or _power_cut_warning(actor, slot))
     return outcome
 
 
@@ -183,7 +183,7 @@ def _remaining_requests(actor: Actor, change: Change) -> list[str]:
         *(request.to_status() for request in stored),
         *(entry for entry in reported if SOURCES.get(entry.source) not in {*FROM_USERS, ADOPTION}),
     )
-    # The mode that has just been replaced may be what overrules a source.
+    # If *off* has just been removed, `overruled_by` in the status is outdated.
     overruled = {entry.source for entry in reported if entry.overruled_by and change.before.off == record.off}
     return [describe_request(entry, actor.format_time) for entry in entries if entry.source not in overruled]
 
@@ -199,10 +199,10 @@ def set_off(actor: Actor, slot: Node, until: datetime | None, *, force: bool = F
     outcome = _report(actor, change, f"off {_describe_end(actor, until)}")
     outcome.messages.append(f"nothing will wake {slot.name} until then, not even a pod or a schedule")
     if is_wake_only(slot):
-        outcome.warn(f'for {slot.name}, off only means "do not wake", because it has no shutdown.')
+        outcome.warn(f'for {slot.name}, off only means "do not wake", because it has no shutdown method.')
     elif reason := why_stays_on(slot):
         outcome.warn(f"the operator does not power {slot.name} off, because {reason}.")
-    elif find_reclaim(actor.client, slot) is not None:
+    elif (reclaim := find_reclaim(actor.client, slot)) and not reclaim.deleting:
         outcome.warn(f"{slot.name} is reclaimed, so the operator does not power it off until it is returned.")
     elif change.slot.status.phase is not SlotPhase.OFF:
         pods = "; pods that cannot be evicted are deleted" if force and not slot.spec.probe else ""
@@ -211,7 +211,7 @@ def set_off(actor: Actor, slot: Node, until: datetime | None, *, force: bool = F
         outcome.messages += [f"it waits for {describe_request(entry)}" for entry in dependents]
         outcome.messages += [] if force else _known_use(change.slot)
     if change.after.scripts.keys() - {ENDED_SCRIPTS}:
-        outcome.warn(f"a command that needs {slot.name} is still running, and does not keep it on.")
+        outcome.warn(f"`run` is still using {slot.name}. The mode off overrules it, so its command may fail.")
     outcome.warn(_operator_warning(actor, slot))
     return outcome
 
@@ -237,3 +237,8 @@ def _report(actor: Actor, change: Change, mode: str) -> Outcome:
 
 def _operator_warning(actor: Actor, slot: Node, until: datetime | None = None) -> str:
     return unreconciled_slots_warning(actor.client, [slot], slot.namespace) or frozen_pool_warning(actor, slot, until)
+
+
+def _power_cut_warning(actor: Actor, slot: Node) -> str:
+    cut = find_power_cut(find_pool(actor.client, slot))
+    return cut.message if cut else ""

@@ -248,7 +248,7 @@ class PowerCycleRunner:
     def _wait_until_off(self, claim: NodeClaim) -> None:
         """Wait until the operator has removed the released claim's finalizer, which means that the machine is off."""
         if not self._slot.spec.has_shutdown:
-            self._print(f"{self._slot.name} stays on, because it has no shutdown.")
+            self._print(f"{self._slot.name} stays on, because it has no shutdown method.")
             return
         released_at = self._clock.now()
 

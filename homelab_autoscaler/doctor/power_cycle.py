@@ -59,7 +59,7 @@ def power_cycle_blockers(
     """
     slot, observation = slot_state.slot, slot_state.observation
     if slot.spec.probe and observation.is_running and not slot.spec.has_shutdown:
-        yield "it is on, and has no shutdown. Suspend the machine or shut it down, then test that it wakes"
+        yield "it is on, and has no shutdown method. Suspend the machine or shut it down, then test that it wakes"
     if slot.spec.probe and not observation.is_running and has_testable_claim(slot_state):
         yield f"{observation.unusable_reason}. If it is off, run `homelab-autoscaler auto {slot.name}` first"
     if slot.spec.has_shutdown:

@@ -78,7 +78,7 @@ class Command:
 
 
 def reject_action_on_all_switches(commands: list[Command]) -> list[Command]:
-    """Return the commands. If both kinds of switch got the same one, it becomes invalid.
+    """Return the commands, marked as invalid if Reclaim and Freeze received the same value in one batch.
 
     An action on `entity_id: all` ignores categories, and each of its messages looks like a deliberate command.
     """
@@ -104,7 +104,7 @@ class CommandRunner:
     freeze_duration: timedelta
 
     def run(self, command: Command, operator_warning: str = "") -> str:
-        """Execute a command, and log and return the result for the user. A success begins with the warning."""
+        """Execute a command, and log and return its result. On success, the result includes `operator_warning`."""
         target = command.device.target
         log = _log.bind(namespace=target.namespace, name=target.name, control=command.control, value=command.value)
         try:
@@ -148,7 +148,7 @@ class CommandRunner:
         if mode not in device.mode_options(current):
             raise ActionError(why_kept_off(slot, now) or _OFF_NOT_OFFERED)
         if mode is Mode.AUTO:
-            return modes.set_auto(self.actor, slot, ends_setup=False)
+            return modes.set_auto(self.actor, slot, end_initial_requests=False)
         return (modes.set_on if mode is Mode.ON else modes.set_off)(self.actor, slot, None)
 
     def _reclaim(self, slot: Node, *, turn_on: bool) -> Outcome:

@@ -108,7 +108,7 @@ class PowerMethod:
     def template(self) -> JsonObject:
         """Return a slot's `spec.power` with a placeholder in each required field. Raises ValueError."""
         if self.off == NO_SHUTDOWN:
-            raise ValueError(f'"{self}" has no shutdown, which a node needs. Use for example {self.on}+ssh.')
+            raise ValueError(f'"{self}" has no shutdown method, which a node needs. Use for example {self.on}+ssh.')
         return self.build(lambda driver, _: dict.fromkeys(driver_schema(driver)["required"], PLACEHOLDER))
 
 

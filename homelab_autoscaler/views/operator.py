@@ -1,4 +1,4 @@
-"""Tells from the leader Lease whether the operator is running. Every authenticated user may list that Lease."""
+"""Uses the leader Lease to check whether the operator is running. Every authenticated user may list that Lease."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def why_operator_stopped(client: Client, clock: Clock) -> str:
 
 
 def have_expired(leases: Sequence[Lease], now: datetime) -> bool:
-    """Return whether there are Leases and none is held. An operator without leader election has no Lease."""
+    """Return whether there are Leases and none is held. Without a Lease, the state is unknown."""
     return bool(leases) and not any(is_lease_held(lease, now) for lease in leases)
 
 

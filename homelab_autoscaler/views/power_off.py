@@ -15,7 +15,7 @@ def is_wake_only(slot: Node) -> bool:
 def why_stays_on(slot: Node, *, by_user: bool = True) -> str:
     """Return why no power-off follows a claim, or "". `by_user` is false for an expiry or a schedule."""
     if is_wake_only(slot):
-        return "it has no shutdown"
+        return "it has no shutdown method"
     if _is_host(slot) and slot.spec.activity_check is None:
         return "it is a host without an activity check"
     has_no_check = slot.spec.probe is not None and slot.spec.activity_check is None

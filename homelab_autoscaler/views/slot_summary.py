@@ -9,6 +9,7 @@ from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import DisplayStatus, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.lifecycle.status.display_status import NOT_REQUESTED
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
@@ -73,7 +74,7 @@ def summarize_slot(
     """Return the row for one slot. `slot_schedules` finds when the next window opens."""
     slot, claim = machine.slot, machine.claim
     mode, mode_until = current_mode(slot, machine.at)
-    waits_for_window = slot.status.display_status is DisplayStatus.OFF and mode is Mode.AUTO
+    waits_for_window = slot.status.display_status is DisplayStatus.OFF and reported_reason(slot) == NOT_REQUESTED
     closed = slot_schedules.find_closed(machine.schedules, machine.at) if waits_for_window else None
     has_read = machine.has_read(NodeClaim, CoreNode)
     return SlotSummary(
@@ -87,7 +88,7 @@ def summarize_slot(
         claim_deleting=claim is not None and claim.deleting,
         requester=describe_requester(claim) if claim else "",
         since=slot.status.display_status_since,
-        reason=closed.explanation if closed and not slot.status.requests else reported_reason(slot),
+        reason=closed.explanation if closed else reported_reason(slot),
         idle=idle_report(claim, machine.group),
         wake_backoff_until=max(backoff_ends(slot, machine.at).values(), default=None),
         maintenance=maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None,
@@ -96,12 +97,12 @@ def summarize_slot(
 
 
 def reported_reason(slot: Node) -> str:
-    """Return the reason for the slot's status. `lifecycle/status/display_status.py` words it."""
+    """Return the reason for the slot's status. `lifecycle/status/display_status.py` builds it."""
     ready = find_condition(slot.status.conditions, SlotCondition.READY)
     reported, invalid = ready.message if ready else "", sanitize_message(slot.spec.unsupported_reason or "")
     # The API server may reject the status of a slot that cannot be parsed, so the reported reason can be outdated.
     return (
-        sanitize_message(reported if invalid in reported else invalid)
+        sanitize_message(invalid if invalid and invalid not in reported else reported)
         or "not reconciled yet; check that the operator is running"
     )
 

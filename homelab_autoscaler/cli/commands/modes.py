@@ -122,7 +122,7 @@ def off(
     duration: ForOption = None,
     until: UntilOption = None,
     force: Annotated[
-        bool, typer.Option("--force", help="Do not wait for use or PodDisruptionBudgets. Can lose data.")
+        bool, typer.Option("--force", help="Power off despite use or a PodDisruptionBudget. Can lose data.")
     ] = False,
     wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are off, and show progress.")] = False,
     timeout: TimeoutOption = None,
@@ -133,7 +133,7 @@ def off(
     """Drain and power off machines once they are not in use, and let nothing wake them.
 
     This replaces the earlier mode. Without --for or --until, it lasts until you run `auto` or `on`. For a machine
-    without a shutdown, it only means "do not wake".
+    without a shutdown method, it only means "do not wake".
 
     Examples:
         # Keep a machine off for the night
@@ -172,8 +172,8 @@ def auto(
     """Let pods, schedules and running commands decide when machines are on. This is the default mode.
 
     The command lists what still requests each machine. If nothing does, the machine is powered off once it is not in
-    use. For machines that you name, it also ends the requests that keep a new machine on because it was found running
-    or has not passed a power test.
+    use. A new machine stays on if it was found running or has not passed a power test. `auto MACHINE` ends that, but
+    `auto --pool` does not.
 
     Examples:
         # End `on` or `off` for two machines
@@ -187,7 +187,7 @@ def auto(
     with open_cluster(kubeconfig, context, namespace) as cluster:
 
         def set_auto(slot: Node) -> Goal:
-            print_outcome(modes.set_auto(actor_for(cluster), slot, ends_setup=not pool))
+            print_outcome(modes.set_auto(actor_for(cluster), slot, end_initial_requests=not pool))
             return _settled_goal(slot, cluster.clock.now())
 
         apply_to_each(cluster, _find_slots(cluster, machines, pool), set_auto, seconds)
@@ -210,7 +210,7 @@ def run(
 
     The machines stay on until one minute after COMMAND ends, or longer for other requests. Their mode does not change.
     If a machine is set to off or does not become ready, COMMAND is not run and the exit code is 1. If COMMAND is not
-    found, it is 127.
+    found, the exit code is 127.
 
     Examples:
         # Keep a machine on during a backup
@@ -235,7 +235,7 @@ def _find_slots(cluster: Cluster, machines: list[str] | None, pool: str | None) 
     Raises:
         CommandError: A name does not exist, or the pool is empty.
     """
-    if pool is None:
+    if not pool:
         return [cluster.find(Node, name) for name in machines or ()]
     group = cluster.find(Group, pool)
     slots = [slot for slot in cluster.client.list(Node, group.namespace).items if slot.group == pool]
@@ -265,7 +265,7 @@ def _parse_end(duration: str | None, until: str | None, now: datetime) -> dateti
 
 
 def _named_actor(cluster: Cluster) -> Actor:
-    """Return the actor with the name under which the API server knows the user, if it tells."""
+    """Return the actor with the user's Kubernetes username, or with an empty name if that is unavailable."""
     try:
         name = cluster.client.create_json(SelfSubjectReview, {}, namespace=None).status.user_info.username
     except ApiError:
@@ -293,7 +293,8 @@ def _settled_goal(slot: Node, changed_at: datetime) -> Goal:
         machine = find_machine(snapshot, slot.namespace, slot.name)
         if machine and machine.claim:
             return f"still requested by {describe_requester(machine.claim)}"
-        return f"not requested. It is not powered off, because {reason}" if reason else "off"
+        is_off = machine is not None and machine.slot.status.display_status is DisplayStatus.OFF
+        return f"not requested. It is not powered off, because {reason}" if reason and not is_off else "off"
 
     return replace(machine_goal(slot, "off", is_reached), describe=describe)
 

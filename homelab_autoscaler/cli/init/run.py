@@ -293,7 +293,9 @@ class Init:
         if requested is False and slot.spec.activity_check:
             raise UsageError(f"--no-activity-check: {slot.name} has a check. Remove spec.activityCheck from its file.")
         if requested and not slot.spec.has_shutdown:
-            raise UsageError(f"--activity-check: {slot.name} has no shutdown, so it needs no check. Omit the flag.")
+            raise UsageError(
+                f"--activity-check: {slot.name} has no shutdown method, so it needs no check. Omit the flag."
+            )
         if slot.spec.activity_check or requested is False or not slot.spec.has_shutdown:
             return slot
         define = partial(define_check, self._session, slot, requested=bool(requested))

@@ -26,24 +26,24 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
-_PAST_TENSE: Final = " cannot start:", " could not start (reported until a later one starts):"
+_TO_PAST_TENSE: Final = " cannot start:", " could not start (reported until a later Job starts):"
 
 
 def lasting_job_failure(
     deps: ControllerDependencies, snapshot: SlotSnapshot, reported: Sequence[Condition]
 ) -> Condition | None:
-    """Return the `JobFailed` condition that replaces any in `reported`, the conditions of this reconcile, or None."""
+    """Return the `JobFailed` condition to keep, or None. `reported` holds the conditions of this reconcile."""
     slot, check = snapshot.slot, find_check_job(deps, snapshot.slot)
     if find_start_problem(reported):
         return None
-    earlier = find_start_problem(slot.status.conditions)
+    failure = find_start_problem(slot.status.conditions)
     if check and not (check.finished or check.status.ready) and (cause := deps.pods.last_problem(check)):
-        earlier = job_cannot_start(check, cause)
-    if not (earlier or snapshot.is_running or any(entry.type == SlotCondition.JOB_FAILED for entry in reported)):
-        earlier = next((entry for entry in slot.status.conditions if entry.reason in STARTUP_FAILURE_REASONS), None)
-    if not earlier or slot.status.observed_generation != slot.metadata.generation or _is_fixed(deps, snapshot, earlier):
+        failure = job_cannot_start(check, cause)
+    if not (failure or snapshot.is_running or any(entry.type == SlotCondition.JOB_FAILED for entry in reported)):
+        failure = next((entry for entry in slot.status.conditions if entry.reason in STARTUP_FAILURE_REASONS), None)
+    if not failure or slot.status.observed_generation != slot.metadata.generation or _is_fixed(deps, snapshot, failure):
         return None
-    return new_condition(SlotCondition.JOB_FAILED, True, earlier.reason, earlier.message.replace(*_PAST_TENSE, 1))
+    return new_condition(SlotCondition.JOB_FAILED, True, failure.reason, failure.message.replace(*_TO_PAST_TENSE, 1))
 
 
 def _is_fixed(deps: ControllerDependencies, snapshot: SlotSnapshot, failure: Condition) -> bool:

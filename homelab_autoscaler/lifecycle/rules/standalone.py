@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
 
 LEFT_ON: Final = "LeftOn"
-NO_SHUTDOWN: Final = "it has no shutdown, so the operator only wakes it"
+NO_SHUTDOWN: Final = "it has no shutdown method, so the operator only wakes it"
 HOST_WITHOUT_CHECK: Final = (
     "it is the host of other machines, so only an activity check allows a power-off. Set spec.activityCheck"
 )

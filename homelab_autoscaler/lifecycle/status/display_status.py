@@ -1,4 +1,4 @@
-"""Words the state of a machine for users: one of six statuses, and the reason for it.
+"""Computes the state of a machine that users see: one of six statuses, and the reason for it.
 
 The status writer stores the result in the slot, and all views show it from there. No decision may depend on it.
 See docs/concepts/when-is-my-machine-on.md.
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.observation.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
+NOT_REQUESTED: Final = "not requested"
 _PROBLEMS: Final = (
     SlotCondition.UNKNOWN_GROUP,
     SlotCondition.INVALID_SLOT,
@@ -58,7 +59,7 @@ _WAITS: Final = (SlotCondition.DRAIN_BLOCKED, SlotCondition.LOCKED, SlotConditio
 _BLOCKS_SHUTDOWN: Final = frozenset(
     {SlotCondition.WAITING, SlotCondition.LOCKED, SlotCondition.PROTECTED, SlotCondition.REQUEST_DENIED}
 )
-"""The conditions that report guards which need more than the snapshot, such as the suspicion of a mass failure."""
+"""The conditions that show a blocked shutdown whose cause is not in the snapshot, such as a suspected mass failure."""
 _CORDONED: Final = "its node is cordoned and accepts no new pods"
 _MAX_LISTED_REQUESTS: Final = 5
 
@@ -78,9 +79,10 @@ def describe_status(snapshot: SlotSnapshot, conditions: Sequence[Condition], set
     is_new_attempt = snapshot.live_claim is not None and status in {DisplayStatus.STARTING, DisplayStatus.ON}
     found = (find_condition(conditions, kind) for kind in (*_PROBLEMS, *(() if is_new_attempt else _EARLIER_FAILURES)))
     problems = [entry.message for entry in found if entry and SlotCondition.severity(entry) is Severity.PROBLEM]
+    problems += [progress] if status is DisplayStatus.PROBLEM else []
     parts = [*problems[:1], *_describe_waits(snapshot, conditions)] or [progress]
     reasons = dict.fromkeys(part.rstrip(".") for part in (*parts, _describe_requests(snapshot)) if part)
-    return Display(DisplayStatus.PROBLEM if problems else status, "; ".join(reasons) or "not requested")
+    return Display(DisplayStatus.PROBLEM if problems else status, "; ".join(reasons) or NOT_REQUESTED)
 
 
 def describe_progress(snapshot: SlotSnapshot, conditions: Sequence[Condition], settings: Settings) -> Display:

@@ -130,7 +130,7 @@ def _offer_auto(machine: MachineTarget) -> Offer:
     return Offer(
         "Set to auto",
         f"{effect} {_UNTESTED}" if stored.untested else effect,
-        partial(_evicted_pods, machine) if machine.is_drained_by_auto else None,
+        partial(_evicted_pods, machine) if machine.would_auto_drain else None,
         choices=(MenuChoice(),) if stored.adopted or stored.untested else (),
     )
 

@@ -140,11 +140,13 @@ class MachineTarget:
         return StoredRequests.read(self.obj)
 
     @property
-    def is_drained_by_auto(self) -> bool:
+    def would_auto_drain(self) -> bool:
         """Whether the mode auto would end the last request of a node."""
         stored, ended = self.stored, {MANUAL.call, ADOPTION.call, POWER_TEST.call}
         is_last = all(request.overruled_by or request.source in ended for request in self.obj.status.requests)
-        return bool(stored.on or stored.adopted or stored.untested) and is_last and not self.obj.spec.probe
+        return (
+            bool(stored.on or stored.adopted or stored.untested) and is_last and not (stored.off or self.obj.spec.probe)
+        )
 
     @property
     def revision(self) -> str:
@@ -154,7 +156,7 @@ class MachineTarget:
             self.obj.uid,
             claim and claim.uid,
             (stored.on, stored.off, stored.adopted, stored.untested),  # The entries of `run` change all the time.
-            self.is_drained_by_auto,
+            self.would_auto_drain,
             reclaim and (reclaim.uid, reclaim.deleting),
         )
 

@@ -38,7 +38,7 @@ def keep_off(cluster, minutes=None):
 
 
 def undo(cluster):
-    modes.set_auto(alice(cluster), cluster.slot(), ends_setup=False)
+    modes.set_auto(alice(cluster), cluster.slot(), end_initial_requests=False)
 
 
 def wait_until_ready(cluster):

@@ -143,7 +143,7 @@ def test_pod_takes_a_drain_back_during_a_freeze(cluster):
     cluster.until("cordoned", lambda: cluster.node().spec.unschedulable, within=30)
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "forever"})
     cluster.run(5)
-    modes.set_auto(user(cluster), cluster.slot(), ends_setup=False)
+    modes.set_auto(user(cluster), cluster.slot(), end_initial_requests=False)
     create_pending_pod(cluster.client, "work")
     cluster.until("running", lambda: cluster.get(Pod, "work").status.phase == "Running", within=120)
     assert cluster.commands() == ["on"]

@@ -122,7 +122,7 @@ def test_machine_that_the_operator_powered_off_after_use_is_woken(cluster, outle
     else:
         cluster.scripts.use["m"].login = ""
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", within=900, step=10)
-    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot(), ends_setup=False)
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot(), end_initial_requests=False)
     create_pending_pod(cluster.client, "work")
     wait_until_scheduled(cluster, within=240)
     assert outlet.cuts == 1
@@ -137,7 +137,7 @@ def test_machine_is_woken_after_the_result_of_its_forced_shutdown_is_lost(cluste
         cluster.client.delete(Job, job.name, job.namespace, propagation="Background")
     cluster.run(120)
     cluster.restart()
-    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot(), ends_setup=False)
+    modes.set_auto(Actor(cluster.client, cluster.clock), cluster.slot(), end_initial_requests=False)
     create_pending_pod(cluster.client, "work")
     wait_until_scheduled(cluster, within=900)
     assert outlet.cuts == 1

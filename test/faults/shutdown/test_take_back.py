@@ -332,7 +332,7 @@ def test_end_of_mode_off_cancels_its_blocked_drain(cluster, ending):
     message = cluster.condition(cluster.slot(), "DrainBlocked").message
     assert message.index("auto m") < message.index("--force")
     if ending == "undo":
-        modes.set_auto(user(cluster), cluster.slot(), ends_setup=False)
+        modes.set_auto(user(cluster), cluster.slot(), end_initial_requests=False)
     elif ending == "claim":
         request_by_user(cluster)
     assert_taken_back(cluster)
@@ -398,7 +398,7 @@ def test_override_goes_on_without_the_replacement_which_wakes_no_machine(cluster
     assert web_pod_count(cluster) == 2
     cluster.apply_schedule(killSwitch=False)
     cluster.ups.report(MAINS)
-    modes.set_auto(user(cluster), cluster.slot(), ends_setup=False)
+    modes.set_auto(user(cluster), cluster.slot(), end_initial_requests=False)
     cluster.run(900)
     assert (web_pod_count(cluster), cluster.commands()) == (3, ["on", "off"])
     request_by_pod(cluster)

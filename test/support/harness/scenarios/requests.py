@@ -100,7 +100,7 @@ def keep_off_and_undo(pool: VirtualPool, machine: str) -> None:
     script.renew()
     modes.set_off(_user(pool), pool.slot(machine), None)
     wait_until_off(pool, machine)
-    modes.set_auto(_user(pool), pool.slot(machine), ends_setup=False)
+    modes.set_auto(_user(pool), pool.slot(machine), end_initial_requests=False)
     pool.until("a new claim", lambda: any(claim.wants_machine for claim in pool.claims()))
     modes.set_on(_user(pool), pool.slot(machine), None)
     script.finish()

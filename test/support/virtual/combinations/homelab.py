@@ -178,7 +178,7 @@ class Homelab:
     def undo_keep_off(self, machine: Machine) -> str:
         before = self._stored_requests(machine)
         if before.off:
-            self._run_command(machine, partial(modes.set_auto, ends_setup=False))
+            self._run_command(machine, partial(modes.set_auto, end_initial_requests=False))
         return "" if self._stored_requests(machine) == before else "it is set from off to auto"
 
     @property
