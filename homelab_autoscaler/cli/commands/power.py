@@ -160,7 +160,7 @@ def power_test(
     """Power cycle a machine, time each step and recommend settings.
 
     A running machine is drained, powered off and powered on again. A machine that is off is powered on and off again.
-    A standalone machine has no drain, and must stay off for two minutes. If it has no shutdown method, it is only woken.
+    A standalone machine has no drain, and must stay off for two minutes. Without a shutdown method, it is only woken.
     You can test one machine per pool at a time. If you interrupt the test, the operator restores the original state.
     A passed test ends the request with which `init` keeps a new machine on.
 
