@@ -16,7 +16,16 @@ from homelab_autoscaler.actions.freezes import frozen_pool_warning
 from homelab_autoscaler.actions.lookup import find_closed_schedule, find_pool, unreconciled_slots_warning
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.sources import ADOPTION, DEPENDENCY, FROM_USERS, POWER_TEST, SCRIPT, SOURCES
+from homelab_autoscaler.claim.sources import (
+    ADOPTION,
+    DEPENDENCY,
+    FROM_USERS,
+    POWER_TEST,
+    SCHEDULE,
+    SCRIPT,
+    SOURCES,
+    WAKE_ON_DEMAND,
+)
 from homelab_autoscaler.claim.stored_requests import current_requests
 from homelab_autoscaler.lifecycle.observation.snapshot_readers import claims_of
 from homelab_autoscaler.lifecycle.rules.requests import MachineRequest
@@ -198,6 +207,8 @@ def set_off(actor: Actor, slot: Node, until: datetime | None, *, force: bool = F
     change = change_requests(actor, slot, lambda _, record: replace(record, on=None, off=off))
     outcome = _report(actor, change, f"off {_describe_end(actor, until)}")
     outcome.messages.append(f"nothing will wake {slot.name} until then, not even a pod or a schedule")
+    needs = (entry for entry in change.slot.status.requests if SOURCES.get(entry.source) in {SCHEDULE, WAKE_ON_DEMAND})
+    outcome.messages += [f"this overrules the request of {entry.requester}" for entry in needs if entry.wakes]
     if is_wake_only(slot):
         outcome.warn(f'for {slot.name}, off only means "do not wake", because it has no shutdown method.')
     elif reason := why_stays_on(slot):

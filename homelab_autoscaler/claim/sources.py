@@ -48,7 +48,7 @@ POWER_TEST: Final = Source(Call.POWER_TEST, "a power test", "until a test has pa
 ADOPTION: Final = Source(
     Call.ADOPT,
     "the operator (it found the machine running)",
-    "until you run `auto` for it or its pool scales down",
+    "until its pool no longer needs it, or you run `auto` for it",
     Reason.UNCLAIMED,
 )
 MANUAL_POWER_ON: Final = Source(Call.MANUAL_POWER_ON, "a manual power-on", "")

@@ -288,7 +288,7 @@ class PowerCycleRunner:
             return observation.since is not None and (self._clock.now() - observation.since).total_seconds() >= wait
 
         if self._slot.spec.probe:
-            self._wait_for(f"the machine has been off for {wait:.0f}s", has_stayed_off)
+            self._wait_for(f"the machine has stayed off for {wait:.0f}s, so it does not wake by itself", has_stayed_off)
 
     def _came_up_error(self) -> CommandError:
         return CommandError(

@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
 
 MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
+_HANDOVER_TIME: Final = timedelta(seconds=15)
+"""During a rollout, the old leader releases the Lease a few seconds before the new one acquires it."""
 OPERATOR_STOPPED: Final = (
     "the operator is not running, so no machine is powered on or off, and statuses are outdated. Run "
     "`homelab-autoscaler doctor` for details"
@@ -36,8 +38,9 @@ def why_operator_stopped(client: Client, clock: Clock) -> str:
 
 
 def have_expired(leases: Sequence[Lease], now: datetime) -> bool:
-    """Return whether there are Leases and none is held. Without a Lease, the state is unknown."""
-    return bool(leases) and not any(is_lease_held(lease, now) for lease in leases)
+    """Return whether no Lease is held or has just been released. Without a Lease, the state is unknown."""
+    is_recent = any(lease.spec.renew_time and now <= lease.spec.renew_time + _HANDOVER_TIME for lease in leases)
+    return bool(leases) and not is_recent and not any(is_lease_held(lease, now) for lease in leases)
 
 
 def is_lease_held(lease: Lease, now: datetime) -> bool:

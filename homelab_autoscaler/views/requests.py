@@ -23,7 +23,7 @@ def request_reports(slot: Node) -> tuple[RequestReport, ...]:
             overruled_by=sanitize_message(request.overruled_by) or None,
             text=describe_request(request)
             + (request.overruled_by and f" (overruled: {sanitize_message(request.overruled_by)})")
-            + ("" if request.wakes else " (does not power the machine on)"),
+            + ("" if request.wakes else " (keeps it on, but does not wake it)"),
         )
         for request in slot.status.requests
     )

@@ -160,7 +160,7 @@ class Definitions:
         for name in self._samples.keys() & {slot.name, sample and sample.name}:
             del self._samples[name]
             self.file.remove_slot(name)
-            self._notes.append(f"{slot.name} replaces the sample slot {name}.")
+            self._notes.append(f"Replaced the sample machine {name} in the file with your machine.")
             for dependent in self.file.objects(Node).values():
                 if name != slot.name and name in (hosts := dependent.spec.depends_on):
                     renamed = [slot.name if host == name else host for host in hosts]

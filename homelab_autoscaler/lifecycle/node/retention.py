@@ -241,5 +241,5 @@ def node_kept_condition(snapshot: SlotSnapshot, finding: LocalStorage | None) ->
         reason, clause = "PoolSetting", "the Group sets nodeObjects: Delete"
     else:
         reason, clause = DELETED_DESPITE_STORAGE, f"the Group sets nodeObjects: Delete, although {finding.detail}"
-    message = f"the Node object is deleted after a power-off, because {clause}"
+    message = f"the Node object is deleted after a power-off and registers again at the next boot, because {clause}"
     return new_condition(SlotCondition.NODE_KEPT, False, reason, message)

@@ -70,8 +70,8 @@ def pool_deadlines(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None
     if (ups := ups_report(snapshot.group)) and ups.next_change and not snapshot.is_reclaimed:
         yield ups.next_change
     if (idle := idle_report(snapshot.owning_claim, snapshot.group)) and idle.release_at:
-        outcome = describe_power_off(snapshot.slot, force=True, by_user=False)
-        yield Deadline(idle.release_at, f"If it is still idle, it is {outcome}.")
+        outcome = describe_power_off(snapshot.slot, by_user=False)
+        yield Deadline(idle.release_at, f"Its idle timeout ends. It is then {outcome}.")
     for namespace, until in backoff_ends(snapshot.slot, snapshot.now).items():
         yield Deadline(until, f"The backoff ends for pods of namespace {namespace} that woke it and did not run.")
     if maintenance is not None and maintenance.next_at:

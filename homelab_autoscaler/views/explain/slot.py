@@ -170,7 +170,7 @@ def _describe_next_stop(snapshot: SlotSnapshot) -> str:
         return f"{'The operator never' if why_stays_on(snapshot.slot) else 'Only a user or a power cut'} powers it off."
     if snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING:
         return "It stays on until the pool resumes, and is then powered off unless it is requested."
-    return f"Once nothing else keeps it on, it is {outcome}."
+    return f"It is {outcome}."
 
 
 def _is_misconfigured(snapshot: SlotSnapshot) -> bool:

@@ -77,3 +77,11 @@ def test_closed_schedule_does_not_hide_a_power_cut(cluster, cli):
 def test_empty_pool_name_does_not_replace_the_named_machine(cluster, cli):
     cluster.add_machine()
     assert "m is set to on" in cli("on", "m", "--pool", "")
+
+
+def test_off_names_the_pod_whose_request_it_overrules(cluster, cli):
+    cluster.apply_group(wakeOnDemand={})
+    cluster.add_machine(slot={"nodeCapacity": CAPACITY}, boot_seconds=3)
+    create_pending_pod(cluster.client, "work")
+    cluster.run(30)
+    assert "this overrules the request of pod lab/work" in cli("off", "m")

@@ -46,7 +46,7 @@ def test_pod_that_keeps_a_machine_on_is_named_and_then_the_release(cluster, cli)
     cluster.client.delete(Pod, "bare", "lab", grace_period=0)
     cluster.run(10)
     assert "requested by the idle timeout, until Wed 04 Mar 10:05 CET" in cli("status", "-o", "wide")
-    assert "If it is still idle, it is drained and powered off." in cli("explain", "m")
+    assert "Its idle timeout ends. It is then drained and powered off." in cli("explain", "m")
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["idle"]["releaseAt"].startswith("2026-03-04T09:05")
 
 

@@ -85,7 +85,7 @@ def test_all_views_list_overlapping_requests_with_their_ends(cluster, cli):
     cluster.run(10)
     *_, (_, until, wakes) = listed_requests("the idle timeout, until")
     assert (until[: len("2026-03-04T09:05")], wakes) == ("2026-03-04T09:05", False)
-    assert "(does not power the machine on)" in cli("explain", "m")
+    assert "(keeps it on, but does not wake it)" in cli("explain", "m")
 
     cli("off", "m")
     cluster.run(10)

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from virtual.cli import run_cli
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.daemon_sets import DaemonSet
 from virtual.operator import pause_watch_events
@@ -518,3 +519,11 @@ def test_mounted_machine_stays_on_while_its_slot_is_deleted_and_created_again(cl
     cluster.client.create_json(Node, {"metadata": metadata, "spec": slot["spec"]}, NAMESPACE)
     cluster.run(900)
     assert (cluster.commands(), cluster.slot().status.display_status) == (["on"], "On")
+
+
+def test_explain_says_that_use_can_outlast_the_idle_timeout(cluster):
+    add_pod(cluster)
+    wait_until_ready(cluster)
+    delete_pod(cluster)
+    cluster.run(20)
+    assert "Its idle timeout ends. It is then powered off when it is not in use." in run_cli(cluster, "explain m")
