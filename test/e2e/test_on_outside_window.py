@@ -34,4 +34,4 @@ def test_on_outside_window_is_allowed_unless_the_kill_switch_is_on(bare_sandbox)
     lab.apply({**office, "spec": {**office["spec"], "killSwitch": True}})
     killed = lab.cli("on", "rack-1", check=False)
     assert killed.returncode == 1
-    assert 'cannot claim rack-1: the kill switch of schedule "office" is on' in killed.stderr
+    assert 'rack-1 cannot be powered on: the kill switch of schedule "office" is on' in killed.stderr

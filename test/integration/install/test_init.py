@@ -458,7 +458,7 @@ def test_existing_pool_does_not_get_wake_on_demand(lab):
     arguments = [lab.machine("m"), *plug_flags(lab.pool)]
 
     assert "Edit spec.wakeOnDemand" in lab.init(*arguments, "--autoscaling=wake-on-demand", code=2).stderr
-    assert "stay on until you release them" in lab.init(*arguments).stdout
+    assert "stay on until you run `auto` for each" in lab.init(*arguments).stdout
     assert "wakeOnDemand" not in lab.file.read_text()
 
 
