@@ -37,12 +37,12 @@ def request_during_shutdown(pool: VirtualPool, machine: str) -> None:
 
 
 def wake_during_slow_shutdown(pool: VirtualPool, machine: str) -> None:
-    """A pod arrives while the kubelet outlives the shutdown Job by 90 s. It runs only after a magic packet."""
+    """A pod arrives while the kubelet outlives the shutdown Job by 70 s. It runs only after a magic packet."""
     del machine
     pool.delete_claim(pool.claims()[0], "Idle")
     pool.until("the shutdown Job", lambda: any("shutdown" in job.name and job.succeeded for job in pool.jobs()))
     create_pending_pod(pool.client, "request", pool.namespace)
-    pool.pass_time(80)
+    pool.pass_time(60)
     assert not pool.client.get(Pod, "request", pool.namespace).spec.node_name
     assert any(claim.phase == "booting" for claim in pool.claims())
     _serve_request(pool)
@@ -113,7 +113,8 @@ WAKE_SCENARIOS: Final = (
         before=boot,
         wait_for_end=_wait_until_jobs_expire,
         slot={"driver": "wakeOnLan"},
-        machine={"stop_seconds": 90, "boot_seconds": 20},
+        # After a slower stop, the heartbeat outlasts powerOffWait. The shutdown is then repeated and the Node kept.
+        machine={"stop_seconds": 70, "boot_seconds": 20},
         group={"wakeOnDemand": {"idleTimeout": "1m"}},
         virtual_only=True,
     ),
