@@ -158,11 +158,13 @@ class VirtualPool(PoolClient):
     def until(self, what: str, predicate: Callable[[], bool], limit: float = 7200) -> None:
         end = self.clock.monotonic() + limit
         changed = self._cluster.record.changed
-        changed.set()
+        checked_at = float("-inf")
         while True:
             self._restart_if_killed()
-            if changed.is_set():
+            # A machine can lose power without a later write, so also check once a minute.
+            if changed.is_set() or self.clock.monotonic() >= checked_at + 60:
                 changed.clear()
+                checked_at = self.clock.monotonic()
                 self._sample_target(settled=False)
                 if predicate():
                     return
